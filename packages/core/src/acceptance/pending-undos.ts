@@ -4,10 +4,10 @@ import type { Revision } from '../model/unit.ts';
 import { dueUnits, wantedRevision } from '../projects/pending-writes.ts';
 import type { DueUnit } from '../projects/pending-writes.ts';
 import { rolloutScope } from '../projects/rollout-scope.ts';
-import { isHeld, isOfHold } from '../recovery/restore.ts';
+import { isHeld, wasWrittenDuringHold } from '../recovery/restore.ts';
 
 /** What the project undos that were requested during the hold will do once the hold ends. */
-export interface HeldUndos {
+export interface PendingUndos {
   /** The names of the undone projects, sorted. */
   readonly projects: readonly string[];
   /** The units that get another file or state, by name. */
@@ -17,13 +17,14 @@ export interface HeldUndos {
 }
 
 /** Finds the undos that wait for the end of the hold. The result is empty outside of a hold. */
-export function heldUndos(snapshot: ClusterSnapshot): HeldUndos {
+export function heldUndos(snapshot: ClusterSnapshot): PendingUndos {
   const projects: string[] = [];
   const changed = new Map<string, DueUnit>();
   const pruned = new Set<string>();
   for (const project of isHeld(snapshot.restore) ? snapshot.projects.values() : []) {
     const revision = wantedRevision(snapshot, project);
-    if (revision === null || !isOfHold(snapshot.restore, revision.createRevision)) continue;
+    if (revision === null || !wasWrittenDuringHold(snapshot.restore, revision.createRevision))
+      continue;
     projects.push(project.name);
     for (const due of dueUnits(snapshot, project, revision).due) {
       if (due.current?.hash !== due.hash || due.current.desiredState !== due.desiredState)
@@ -43,5 +44,5 @@ export function orderedAt(
   { restore }: ClusterSnapshot,
   { createRevision }: ProjectRevision,
 ): Revision {
-  return isOfHold(restore, createRevision) ? 0 : createRevision;
+  return wasWrittenDuringHold(restore, createRevision) ? 0 : createRevision;
 }

@@ -8,14 +8,14 @@ import type { UnitState } from '../model/unit-state.ts';
 import { dueUnits, isRolledOut, wantedRevision } from '../projects/pending-writes.ts';
 import type { DueUnit } from '../projects/pending-writes.ts';
 import type { KeptCopy } from '../recovery/kept.ts';
-import { isOfHold } from '../recovery/restore.ts';
+import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
 import { failureOfNewFile } from '../status/failed-change.ts';
 import { isReleased, keptCopiesOf, keptDifference } from '../status/kept-copies.ts';
 import { runContentOf } from '../unit-facts/run-content.ts';
 import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
 import { heldUndos } from './pending-undos.ts';
-import type { HeldUndos } from './pending-undos.ts';
+import type { PendingUndos } from './pending-undos.ts';
 
 /**
  * What the end of the hold does with a unit on one machine.
@@ -139,7 +139,7 @@ export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview 
 export function isVetoed({ units, restore }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
   if (unit === undefined || restore === null || unit.desiredState === 'launched') return false;
-  return isOfHold(restore, unit.modRevision);
+  return wasWrittenDuringHold(restore, unit.modRevision);
 }
 
 function endsUnit(undo: DueUnit | undefined): boolean {
@@ -169,7 +169,7 @@ function goesBack(
   });
 }
 
-function stops(snapshot: ClusterSnapshot, state: UnitState, undos: HeldUndos): boolean {
+function stops(snapshot: ClusterSnapshot, state: UnitState, undos: PendingUndos): boolean {
   const { units, releases, machines, restore } = snapshot;
   const { unit, machine } = state;
   if (restore === null || state.bootId !== machines.get(machine)?.bootId) return false;
@@ -177,7 +177,7 @@ function stops(snapshot: ClusterSnapshot, state: UnitState, undos: HeldUndos): b
   const isUndone = undos.pruned.has(unit) || endsUnit(undos.changed.get(unit));
   if (isUndone && state.kept === undefined) return true;
   if (units.has(unit)) return isVetoed(snapshot, unit);
-  return isOfHold(restore, releases.get(unit)?.get(machine)?.modRevision ?? 0);
+  return wasWrittenDuringHold(restore, releases.get(unit)?.get(machine)?.modRevision ?? 0);
 }
 
 /** Returns the units that a rollout has yet to create or launch. */

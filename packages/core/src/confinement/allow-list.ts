@@ -1,7 +1,7 @@
 import * as rules from './value-rules.ts';
 import { closestWithin } from '../text/suggestions.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
-import type { Rule } from './value-rules.ts';
+import type { OptionValueRule } from './value-rules.ts';
 
 /*
  * Unlisted options are refused. A sandbox alone is not enough, because systemd acts as root
@@ -11,7 +11,9 @@ import type { Rule } from './value-rules.ts';
 
 const network = ['network.target', 'network-online.target', 'nss-lookup.target'];
 
-const table: Readonly<Record<string, readonly (readonly [names: string, rule: Rule])[]>> = {
+const table: Readonly<
+  Record<string, readonly (readonly [names: string, rule: OptionValueRule])[]>
+> = {
   Unit: [
     ['Description Documentation StartLimitIntervalSec StartLimitBurst', rules.any],
     ['After', rules.dependency(...network)],
@@ -72,7 +74,10 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
 };
 
 /** The rule for each option that confined units may use, by section and then by option. */
-export const allowList: ReadonlyMap<string, ReadonlyMap<string, Rule>> = new Map(
+export const confinedOptionAllowList: ReadonlyMap<
+  string,
+  ReadonlyMap<string, OptionValueRule>
+> = new Map(
   Object.entries(table).map(([section, rows]) => [
     section,
     new Map(rows.flatMap(([names, rule]) => names.split(' ').map((name) => [name, rule]))),
@@ -80,7 +85,7 @@ export const allowList: ReadonlyMap<string, ReadonlyMap<string, Rule>> = new Map
 );
 
 /** The sections that a confined unit may have, by unit type. */
-export const allowedSections: ReadonlyMap<string, readonly string[]> = new Map([
+export const confinedSectionAllowList: ReadonlyMap<string, readonly string[]> = new Map([
   ['service', ['Unit', 'Service', 'X-Fleet', 'X-Files']],
   ['timer', ['Unit', 'Timer', 'X-Fleet']],
   ['socket', ['Unit', 'Socket', 'X-Fleet']],
@@ -108,11 +113,14 @@ const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
 ];
 
 /** Says what to write in place of an option that is not allowed. */
-export function remedyFor({ section, name }: UnitOption, sections: readonly string[]): string {
-  const home = sections.find((each) => allowList.get(each)?.has(name));
+export function remedyForRefusedOption(
+  { section, name }: UnitOption,
+  sections: readonly string[],
+): string {
+  const home = sections.find((each) => confinedOptionAllowList.get(each)?.has(name));
   if (home !== undefined) return `write it in [${home}]`;
   const known = remedies.find(([names]) => names.test(name));
   if (known !== undefined) return known[1];
-  const near = closestWithin(name, allowList.get(section)?.keys() ?? [], 1);
+  const near = closestWithin(name, confinedOptionAllowList.get(section)?.keys() ?? [], 1);
   return near === null || near === name ? 'remove it' : `remove it, or write ${near}=`;
 }

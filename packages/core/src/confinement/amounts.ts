@@ -8,16 +8,16 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
  * limit, and reads a leading zero as octal. So only unambiguous spellings are accepted.
  */
 
-export function plainBytes(text: string): number | null {
+export function parseStrictBytes(text: string): number | null {
   const bytes = /^(?:0|[1-9]\d*)(?:(?:\.\d{1,3})?[KMGT])?$/.test(text) ? parseBytes(text) : null;
   return bytes !== null && bytes >= 1024 ** 2 ? bytes : null;
 }
 
-export function plainMilliCpus(text: string): number | null {
+export function parseStrictMilliCpus(text: string): number | null {
   return /^[1-9]\d{0,5}%$/.test(text) ? parseMilliCpus(text) : null;
 }
 
-export function isCountUpTo(text: string, most: number): boolean {
+export function isPositiveIntegerUpTo(text: string, most: number): boolean {
   return /^[1-9]\d*$/.test(text) && Number(text) <= most;
 }
 
@@ -32,8 +32,8 @@ export interface QuotaUse {
 export function quotaUseOf(name: string, file: UnitFile): QuotaUse {
   if (parseUnitName(name).isTemplate) return { memoryBytes: 0, milliCpus: 0, units: 0 };
   return {
-    memoryBytes: plainBytes(lastOption(file, 'Service', 'MemoryMax') ?? '') ?? 0,
-    milliCpus: plainMilliCpus(lastOption(file, 'Service', 'CPUQuota') ?? '') ?? 0,
+    memoryBytes: parseStrictBytes(lastOption(file, 'Service', 'MemoryMax') ?? '') ?? 0,
+    milliCpus: parseStrictMilliCpus(lastOption(file, 'Service', 'CPUQuota') ?? '') ?? 0,
     units: 1,
   };
 }

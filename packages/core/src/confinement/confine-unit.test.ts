@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { escapes } from '../testing/escapes.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { allowList } from './allow-list.ts';
+import { confinedOptionAllowList } from './allow-list.ts';
 import { quotaUseOf } from './amounts.ts';
 import { checkMarkedText, confineUnit } from './confine-unit.ts';
 import { readMark } from './mark.ts';
-import { refusalCodes } from './refusal.ts';
+import { confinementErrorCodes } from './refusal.ts';
 
 const limits = {
   project: 'shop',
@@ -147,9 +147,9 @@ test('the manual has the allowed options, the sandbox and the codes', () => {
       ?.sort(),
   ]);
   expect(listed).toEqual(
-    [...allowList].map(([section, rules]) => [section, [...rules.keys()].sort()]),
+    [...confinedOptionAllowList].map(([section, rules]) => [section, [...rules.keys()].sort()]),
   );
   const text = confined(web, `${service}StateDirectory=shop-db\n`);
   expect(page).toContain(`ini\n${text.slice(text.indexOf('User='))}\`\`\``);
-  expect(page.match(/(?<=^\| `)confined-\w+/gm)).toEqual(refusalCodes);
+  expect(page.match(/(?<=^\| `)confined-\w+/gm)).toEqual(confinementErrorCodes);
 });

@@ -5,14 +5,23 @@ import { lastOption, locateOptions, parseIfValid, serializeUnitFile } from '../u
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
-import { allowedSections, allowList, remedyFor } from './allow-list.ts';
-import { confinementVersion, markOption, readMark } from './mark.ts';
+import {
+  confinedSectionAllowList,
+  confinedOptionAllowList,
+  remedyForRefusedOption,
+} from './allow-list.ts';
+import { confinementVersion, confinementMarkOption, readMark } from './mark.ts';
 import { isConfinableName, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
-import { refuseLine, refuseUnit } from './refusal.ts';
-import type { Fault, Refusal } from './refusal.ts';
-import { defaultsOf, impliedOptions, sandboxLimitsIn, sandboxOf } from './sandbox.ts';
-import { contextOf } from './value-rules.ts';
-import type { Context, RevisionUnits, TextLimits } from './value-rules.ts';
+import { refusalForLine, refusalForUnit } from './refusal.ts';
+import type { RuleViolation, Refusal } from './refusal.ts';
+import {
+  defaultLimitOptions,
+  impliedByDynamicUser,
+  sandboxLimitsIn,
+  sandboxOptions,
+} from './sandbox.ts';
+import { createRuleContext } from './value-rules.ts';
+import type { RuleContext, RevisionUnitNames, UnitTextLimits } from './value-rules.ts';
 
 interface ConfinedUnit {
   /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
@@ -30,14 +39,14 @@ const maxRefusals = 50;
 export function confineUnit(
   name: string,
   text: string,
-  limits: TextLimits,
-  units: RevisionUnits,
+  limits: UnitTextLimits,
+  units: RevisionUnitNames,
 ): ConfinedUnit {
   try {
     return confineLines(name, [...locateOptions(text)], limits, units);
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
-    return refused({ ...refuseUnit(name, 'confined-syntax', error.reason), line: error.line });
+    return refused({ ...refusalForUnit(name, 'confined-syntax', error.reason), line: error.line });
   }
 }
 
@@ -48,20 +57,20 @@ function refused(...refusals: readonly Refusal[]): ConfinedUnit {
 function confineLines(
   name: string,
   lines: readonly (UnitOption & { readonly line: number })[],
-  limits: TextLimits,
-  units: RevisionUnits,
+  limits: UnitTextLimits,
+  units: RevisionUnitNames,
 ): ConfinedUnit {
   const { type } = parseUnitName(name);
   const file = { options: lines.map(onOneLine) };
-  const sections = allowedSections.get(type);
+  const sections = confinedSectionAllowList.get(type);
   if (sections === undefined || quadletTypeIn(file) !== null) {
     const message =
       'a confined project has only services, timers and sockets, and no containers: write a .service, and bring its program with Files=';
-    return refused(refuseUnit(name, 'confined-type', message));
+    return refused(refusalForUnit(name, 'confined-type', message));
   }
-  const forced = [...sandboxOf(type, file, limits), markOption(limits.project)];
+  const forced = [...sandboxOptions(type, file, limits), confinementMarkOption(limits.project)];
   const repeated = new Set([...forced, ...tolerated(type, file, limits.project)].map(keyOf));
-  const context = contextOf(name, file, limits, units);
+  const context = createRuleContext(name, file, limits, units);
   const refusals = nameRefusals(name, limits.project);
   const own: UnitOption[] = [];
   for (const line of lines) {
@@ -69,17 +78,17 @@ function confineLines(
     if (option.section === 'Install' || repeated.has(keyOf(option))) continue;
     const fault = faultOf(option, sections, forced, context);
     if (fault === null) own.push(option);
-    else if (refusals.push(refuseLine(name, line, fault)) >= maxRefusals) break;
+    else if (refusals.push(refusalForLine(name, line, fault)) >= maxRefusals) break;
   }
   if (type === 'service') {
     refusals.push(...missingAmounts(name, file));
-    own.push(...defaultsOf(file));
+    own.push(...defaultLimitOptions(file));
   }
   if (refusals.length > 0) return refused(...refusals);
   const text = serializeUnitFile({ options: [...own, ...forced] });
   if (Buffer.byteLength(text) <= maxUnitFileBytes) return { text, refusals };
   const message = `with its sandbox the unit file has more than ${maxUnitFileBytes} bytes: move scripts and data to Files=`;
-  return refused(refuseUnit(name, 'confined-syntax', message));
+  return refused(refusalForUnit(name, 'confined-syntax', message));
 }
 
 /** Joins continuation lines, so that systemd and muster cannot disagree on where a line ends. */
@@ -94,23 +103,25 @@ function keyOf({ section, name, value }: UnitOption): string {
 
 /** Returns the lines to drop silently, such as an earlier sandbox that an undo brings back. */
 function tolerated(type: string, file: UnitFile, project: string): UnitOption[] {
-  const isMarked = file.options.map(keyOf).includes(keyOf(markOption(project)));
-  const earlier = isMarked ? sandboxOf(type, file, sandboxLimitsIn(project, file)) : [];
-  return [...impliedOptions, ...earlier];
+  const isMarked = file.options.map(keyOf).includes(keyOf(confinementMarkOption(project)));
+  const earlier = isMarked ? sandboxOptions(type, file, sandboxLimitsIn(project, file)) : [];
+  return [...impliedByDynamicUser, ...earlier];
 }
 
 function faultOf(
   option: UnitOption,
   sections: readonly string[],
   forced: readonly UnitOption[],
-  context: Context,
-): Fault | null {
+  context: RuleContext,
+): RuleViolation | null {
   const { section, name, value } = option;
-  const rule = sections.includes(section) ? allowList.get(section)?.get(name) : undefined;
+  const rule = sections.includes(section)
+    ? confinedOptionAllowList.get(section)?.get(name)
+    : undefined;
   if (rule === undefined) {
     const isForced = forced.some((each) => each.section === section && each.name === name);
     const where = `in a confined project${isForced ? ', whose sandbox sets it' : ''}`;
-    const phrase = `is not allowed ${where}: ${remedyFor(option, sections)}`;
+    const phrase = `is not allowed ${where}: ${remedyForRefusedOption(option, sections)}`;
     return [isForced ? 'confined-sandbox' : 'confined-option', phrase];
   }
   // systemd stops reading at a noncharacter, and a regex treats a separator as a line break.
@@ -125,8 +136,8 @@ function faultOf(
 /** A path below /run/credstore in any option makes muster bring that credential to the machine. */
 function foreignCredential(
   option: UnitOption,
-  { project, prefix, instance }: Context,
-): Fault | null {
+  { project, prefix, instance }: RuleContext,
+): RuleViolation | null {
   const named = namedCredentials({ options: [option] }, instance);
   if (named.every(({ name }) => isOwnName(project, name))) return null;
   return [
@@ -138,11 +149,11 @@ function foreignCredential(
 function nameRefusals(name: string, project: string): Refusal[] {
   if (!isConfinableName(project) || !isOwnUnit(project, `${prefixOf(project)}a.service`)) {
     const message = `a project named ${project} cannot be confined: choose a name that neither systemd nor muster uses, with single dashes between its words`;
-    return [refuseUnit(name, 'confined-name', message)];
+    return [refusalForUnit(name, 'confined-name', message)];
   }
   if (isOwnUnit(project, name)) return [];
   const message = `the names of a confined project begin with ${prefixOf(project)}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
-  return [refuseUnit(name, 'confined-name', message)];
+  return [refusalForUnit(name, 'confined-name', message)];
 }
 
 function missingAmounts(name: string, file: UnitFile): Refusal[] {
@@ -150,7 +161,7 @@ function missingAmounts(name: string, file: UnitFile): Refusal[] {
     .filter(([option]) => lastOption(file, 'Service', option) === null)
     .map(([option, example]) => {
       const message = `a service of a confined project needs ${option}= for the quota: add a line such as ${option}=${example} to [Service]`;
-      return refuseUnit(name, 'confined-amount', message);
+      return refusalForUnit(name, 'confined-amount', message);
     });
 }
 
@@ -162,7 +173,7 @@ export function checkMarkedText(name: string, text: string): readonly Refusal[] 
   const mark = readMark(text);
   if (mark !== null && mark.version > confinementVersion) {
     const message = `its sandbox has version ${mark.version}, and this musterd knows ${confinementVersion}: upgrade muster on this machine`;
-    return [refuseUnit(name, 'confined-mark', message)];
+    return [refusalForUnit(name, 'confined-mark', message)];
   }
   if (mark?.version === confinementVersion) {
     const limits = sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] });
@@ -170,5 +181,5 @@ export function checkMarkedText(name: string, text: string): readonly Refusal[] 
     if (again.text === null || again.text === text) return again.refusals;
   }
   const message = 'its sandbox or its mark is not as muster writes it: apply the project again';
-  return [refuseUnit(name, 'confined-mark', message)];
+  return [refusalForUnit(name, 'confined-mark', message)];
 }

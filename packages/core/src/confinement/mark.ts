@@ -4,14 +4,14 @@ import type { UnitOption } from '../unit-file/parser.ts';
 export const confinementVersion = 1;
 
 /** The parsed line `Confined=shop 1` in `[X-Muster]`, which marks a unit file as confined. */
-interface Mark {
+interface ConfinementMark {
   /** The confined project, or '' if the line is malformed. */
   readonly project: string;
   /** The `confinementVersion` of the text, or 0 if the line is malformed. */
   readonly version: number;
 }
 
-export function markOption(project: string): UnitOption {
+export function confinementMarkOption(project: string): UnitOption {
   return { section: 'X-Muster', name: 'Confined', value: `${project} ${confinementVersion}` };
 }
 
@@ -20,7 +20,7 @@ export function markOption(project: string): UnitOption {
  * corrupt text still counts as confined. The mark is only a claim, which `checkMarkedText`
  * verifies.
  */
-export function readMark(text: string): Mark | null {
+export function readMark(text: string): ConfinementMark | null {
   if (!text.includes('[X-Muster]\n')) return null;
   let isInside = false;
   for (const line of text.split('\n')) {

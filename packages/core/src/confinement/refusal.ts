@@ -2,7 +2,7 @@ import { printable } from '../text/printable.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 
 /** The error codes of the confinement rules, as listed in docs/reference/confinement.md. */
-export const refusalCodes = [
+export const confinementErrorCodes = [
   'confined-name',
   'confined-type',
   'confined-syntax',
@@ -21,7 +21,7 @@ export const refusalCodes = [
 ] as const;
 
 export interface Refusal {
-  readonly code: (typeof refusalCodes)[number];
+  readonly code: (typeof confinementErrorCodes)[number];
   readonly unit: string;
   /** The line number, from 1. Null if the refusal is about the unit's name or a missing line. */
   readonly line: number | null;
@@ -32,18 +32,18 @@ export interface Refusal {
 }
 
 /** A violated rule: its code, and a phrase that follows the offending line in the message. */
-export type Fault = readonly [code: Refusal['code'], phrase: string];
+export type RuleViolation = readonly [code: Refusal['code'], phrase: string];
 
-export function refuseLine(
+export function refusalForLine(
   unit: string,
   { line, ...option }: UnitOption & { readonly line: number },
-  [code, phrase]: Fault,
+  [code, phrase]: RuleViolation,
 ): Refusal {
   const written = `${option.name}=${option.value.replaceAll('\\\n', ' ')}`;
   const shown = written.length > 200 ? `${written.slice(0, 197)}...` : written;
   return { code, unit, line, option, message: printable(`${shown} ${phrase}`) };
 }
 
-export function refuseUnit(unit: string, code: Refusal['code'], message: string): Refusal {
+export function refusalForUnit(unit: string, code: Refusal['code'], message: string): Refusal {
   return { code, unit, line: null, option: null, message: printable(message) };
 }

@@ -82,7 +82,7 @@ const sameForAll = [
 ];
 
 /** `DynamicUser=yes` implies these options, so a confined file may contain them harmlessly. */
-export const impliedOptions = inSection('Service', [
+export const impliedByDynamicUser = inSection('Service', [
   'ProtectSystem=strict',
   'PrivateTmp=yes',
   'RemoveIPC=yes',
@@ -90,7 +90,7 @@ export const impliedOptions = inSection('Service', [
 ]);
 
 /** Returns the sandbox options of a confined unit. A template and its instances get the same. */
-export function sandboxOf(type: string, file: UnitFile, limits: SandboxLimits): UnitOption[] {
+export function sandboxOptions(type: string, file: UnitFile, limits: SandboxLimits): UnitOption[] {
   if (type === 'timer') return [];
   const ofControlGroup = [
     `Slice=${sliceOf(limits.project)}`,
@@ -101,7 +101,7 @@ export function sandboxOf(type: string, file: UnitFile, limits: SandboxLimits): 
   ];
   // A socket unit needs the filters too, as its own apply when a service sends through it.
   if (type === 'socket') return inSection('Socket', ofControlGroup);
-  const states = optionValues(file, 'Service', 'StateDirectory').flatMap(wordsOf);
+  const states = optionValues(file, 'Service', 'StateDirectory').flatMap(splitAtBlanks);
   return inSection('Service', [
     `User=${userOf(limits.project)}`,
     ...sameForAll,
@@ -112,7 +112,7 @@ export function sandboxOf(type: string, file: UnitFile, limits: SandboxLimits): 
 }
 
 /** Returns the limits that a service gets unless it has its own. Those of systemd are higher. */
-export function defaultsOf(file: UnitFile): UnitOption[] {
+export function defaultLimitOptions(file: UnitFile): UnitOption[] {
   return inSection('Service', ['TasksMax=512', 'LimitNOFILE=1024:65536']).filter(
     ({ section, name }) => lastOption(file, section, name) === null,
   );
@@ -126,20 +126,24 @@ export function sandboxLimitsIn(project: string, { options }: UnitFile): Sandbox
       const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(value) ?? [];
       return { first: Number(first), last: Number(last) };
     })
-    .filter(({ first, last }) => first <= last && coversPorts([unprivilegedPorts], first, last));
+    .filter(
+      ({ first, last }) => first <= last && spansCoverPorts([unprivilegedPorts], first, last),
+    );
   return { project, ports, denyAddresses: values('IPAddressDeny').filter(isDenyAddress) };
 }
 
 /** Returns a confined service without the lines that depend on its limits or muster's version. */
 export function withoutSandbox(project: string, file: UnitFile): UnitFile {
   const keyOf = ({ section, name, value }: UnitOption): string => `[${section}]${name}=${value}`;
-  const forced = new Set(sandboxOf('service', file, sandboxLimitsIn(project, file)).map(keyOf));
+  const forced = new Set(
+    sandboxOptions('service', file, sandboxLimitsIn(project, file)).map(keyOf),
+  );
   const isMark = ({ name }: UnitOption): boolean => name === 'Confined';
   return { options: file.options.filter((each) => !forced.has(keyOf(each)) && !isMark(each)) };
 }
 
 /** Whether each port from `first` to `last` is in one of the spans. */
-export function coversPorts(spans: readonly PortSpan[], first: number, last: number): boolean {
+export function spansCoverPorts(spans: readonly PortSpan[], first: number, last: number): boolean {
   for (let port = first; port <= last;) {
     const span = spans.find((each) => each.first <= port && port <= each.last);
     if (span === undefined) return false;
@@ -163,7 +167,7 @@ const tops = {
 };
 
 /** Splits a value at spaces and tabs only, as systemd does. */
-export function wordsOf(value: string): string[] {
+export function splitAtBlanks(value: string): string[] {
   return value.split(/[ \t]+/).filter((word) => word !== '');
 }
 
@@ -171,7 +175,7 @@ export function wordsOf(value: string): string[] {
 export function ownDirectories(name: string, file: UnitFile): string[] {
   return Object.entries(tops).flatMap(([option, top]) =>
     optionValues(file, 'Service', option)
-      .flatMap(wordsOf)
+      .flatMap(splitAtBlanks)
       .map((word) => `${top}/${expandSpecifiers(word, name)}`),
   );
 }

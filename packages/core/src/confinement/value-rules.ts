@@ -1,31 +1,36 @@
-import { pathBelow, systemDirectories } from '../files/paths.ts';
+import { pathBelow, directorySpecifiers } from '../files/paths.ts';
 import { readSources } from '../files/sources.ts';
 import { readTreeLine } from '../files/tree-lines.ts';
 import { autoPort } from '../model/route.ts';
-import { readCheck } from '../options/health-check.ts';
+import { readHealthCheck } from '../options/health-check.ts';
 import { fleetSection, lastFleetLine } from '../options/option-values.ts';
 import { parsePorts } from '../options/ports.ts';
 import { readResources } from '../options/resources.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
-import { isCountUpTo, plainBytes, plainMilliCpus } from './amounts.ts';
+import { isPositiveIntegerUpTo, parseStrictBytes, parseStrictMilliCpus } from './amounts.ts';
 import { hasPrefix, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
-import type { Fault } from './refusal.ts';
-import { coversPorts, formatPortSpan, ownDirectories, wordsOf } from './sandbox.ts';
+import type { RuleViolation } from './refusal.ts';
+import { spansCoverPorts, formatPortSpan, ownDirectories, splitAtBlanks } from './sandbox.ts';
 import type { SandboxLimits } from './sandbox.ts';
 
 /** The part of `ProjectLimits` that concerns a single text. */
-export interface TextLimits extends SandboxLimits {
+export interface UnitTextLimits extends SandboxLimits {
   /** The hosts that `Route=` may name. If null, they are unknown, and any host passes. */
   readonly hosts: readonly string[] | null;
 }
 
 /** The unit names in the revision. If null, any name with the project's prefix passes. */
-export type RevisionUnits = Pick<ReadonlySet<string>, 'has'> | null;
+export type RevisionUnitNames = Pick<ReadonlySet<string>, 'has'> | null;
 
 /** Returns the information about the unit and its project that the rules need for each line. */
-export function contextOf(name: string, file: UnitFile, limits: TextLimits, units: RevisionUnits) {
+export function createRuleContext(
+  name: string,
+  file: UnitFile,
+  limits: UnitTextLimits,
+  units: RevisionUnitNames,
+) {
   const { isTemplate } = parseUnitName(name);
   // A template never runs, so it is checked as instance 1. Real instances are checked separately.
   const instance = isTemplate ? name.replace('@.', '@1.') : name;
@@ -45,21 +50,21 @@ export function contextOf(name: string, file: UnitFile, limits: TextLimits, unit
   };
 }
 
-export type Context = ReturnType<typeof contextOf>;
+export type RuleContext = ReturnType<typeof createRuleContext>;
 
 /** Validates a non-empty value without line breaks. Returns the violation, or null if it passes. */
-export type Rule = (value: string, context: Context) => Fault | null;
+export type OptionValueRule = (value: string, context: RuleContext) => RuleViolation | null;
 
-export const any: Rule = () => null;
+export const any: OptionValueRule = () => null;
 
-export function oneOf(...values: readonly string[]): Rule {
+export function oneOf(...values: readonly string[]): OptionValueRule {
   const phrase = `is not allowed in a confined project: write one of ${values.join(', ')}`;
   return (value) => (values.includes(value) ? null : ['confined-value', phrase]);
 }
 
-export const command: Rule = (value, { expand }) => {
+export const command: OptionValueRule = (value, { expand }) => {
   // systemd removes quotes and escapes before it looks for "+" and "!", which give root.
-  const [program = ''] = wordsOf(value);
+  const [program = ''] = splitAtBlanks(value);
   if (!/^-?[\w./][\w./-]*$/.test(expand(program))) {
     return [
       'confined-command',
@@ -75,11 +80,11 @@ export const command: Rule = (value, { expand }) => {
 };
 
 /** Allows only units of the same revision, and the host units in `others`. */
-export function dependency(...others: readonly string[]): Rule {
+export function dependency(...others: readonly string[]): OptionValueRule {
   return (value, { project, revision, expand, isOpen }) => {
     const isKnown = (word: string): boolean =>
       isOwnUnit(project, expand(word)) && (isOpen(word) || (revision?.has(expand(word)) ?? true));
-    if (wordsOf(value).every((word) => others.includes(word) || isKnown(word))) return null;
+    if (splitAtBlanks(value).every((word) => others.includes(word) || isKnown(word))) return null;
     const allowed = ['units that are applied with this one', ...others].join(', ');
     return [
       'confined-dependency',
@@ -89,30 +94,30 @@ export function dependency(...others: readonly string[]): Rule {
 }
 
 /** Like `dependency`, but refuses templates, whose implicit instances would bypass the quota. */
-export function started(...others: readonly string[]): Rule {
+export function started(...others: readonly string[]): OptionValueRule {
   return (value, context) =>
     context.expand(value).includes('@.')
       ? ['confined-dependency', 'would start an instance outside the quota: name the instance']
       : dependency(...others)(value, context);
 }
 
-export const patterns: Rule = (value, { project, prefix, expand }) =>
-  wordsOf(expand(value)).every((w) => hasPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w))
+export const patterns: OptionValueRule = (value, { project, prefix, expand }) =>
+  splitAtBlanks(expand(value)).every((w) => hasPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w))
     ? null
     : [
         'confined-dependency',
         `could match units of others: begin each name or pattern with ${prefix}, and use no quotes or backslashes`,
       ];
 
-export const directories: Rule = (value, { project, prefix, expand }) =>
-  wordsOf(value).every((word) => isOwnName(project, expand(word)))
+export const directories: OptionValueRule = (value, { project, prefix, expand }) =>
+  splitAtBlanks(value).every((word) => isOwnName(project, expand(word)))
     ? null
     : [
         'confined-directory',
         `is not a directory of ${project}: write a name such as ${prefix}data, with that prefix and only a-z, 0-9, "-" and "."`,
       ];
 
-export const workingDirectory: Rule = (value, context) => {
+export const workingDirectory: OptionValueRule = (value, context) => {
   const path = expandPath(value.replace(/^-/, ''), context).replace(/\/$/, '');
   if (context.directories.has(path) || context.destinations.has(path)) return null;
   return [
@@ -121,15 +126,15 @@ export const workingDirectory: Rule = (value, context) => {
   ];
 };
 
-function expandPath(path: string, { expand }: Context): string {
-  return expand(path.replace(/^%[CLSt](?=\/)/, (top) => systemDirectories[top] ?? top));
+function expandPath(path: string, { expand }: RuleContext): string {
+  return expand(path.replace(/^%[CLSt](?=\/)/, (top) => directorySpecifiers[top] ?? top));
 }
 
-function isOwnCredentialPath(path: string, context: Context): boolean {
+function isOwnCredentialPath(path: string, context: RuleContext): boolean {
   return isOwnName(context.project, pathBelow('/run/credstore', expandPath(path, context)) ?? '');
 }
 
-export const credential: Rule = (value, context) => {
+export const credential: OptionValueRule = (value, context) => {
   const { project, prefix, expand } = context;
   const [id = '', source = id, ...rest] = value.split(':');
   const isOwn = isOwnName(project, expand(source)) || isOwnCredentialPath(source, context);
@@ -140,7 +145,7 @@ export const credential: Rule = (value, context) => {
   ];
 };
 
-export const environmentFile: Rule = (value, context) => {
+export const environmentFile: OptionValueRule = (value, context) => {
   const path = value.replace(/^-/, '');
   if (expandPath(path, context) === '/run/muster/machine.env') return null;
   if (isOwnCredentialPath(path, context)) return null;
@@ -150,31 +155,41 @@ export const environmentFile: Rule = (value, context) => {
   ];
 };
 
-function amount(passes: (value: string) => boolean, what: string): Rule {
+function amount(passes: (value: string) => boolean, what: string): OptionValueRule {
   const phrase = `is not an amount that a confined project may have: write ${what}`;
   return (value) => (passes(value) ? null : ['confined-amount', phrase]);
 }
 
-export const memory = amount((v) => plainBytes(v) !== null, 'a size from 1M up, such as 512M');
-export const cpu = amount((v) => plainMilliCpus(v) !== null, 'a whole percentage, such as 50%');
-export const tasks = amount((v) => isCountUpTo(v, 4096), 'a number from 1 to 4096');
+export const memory = amount(
+  (v) => parseStrictBytes(v) !== null,
+  'a size from 1M up, such as 512M',
+);
+export const cpu = amount(
+  (v) => parseStrictMilliCpus(v) !== null,
+  'a whole percentage, such as 50%',
+);
+export const tasks = amount((v) => isPositiveIntegerUpTo(v, 4096), 'a number from 1 to 4096');
 export const openFiles = amount((value) => {
   const [soft = '', hard = soft, ...rest] = value.split(':');
-  return rest.length === 0 && isCountUpTo(hard, 65_536) && isCountUpTo(soft, Number(hard));
+  return (
+    rest.length === 0 &&
+    isPositiveIntegerUpTo(hard, 65_536) &&
+    isPositiveIntegerUpTo(soft, Number(hard))
+  );
 }, 'a number from 1 to 65536, or SOFT:HARD');
 
 /** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */
 const localPort = /^(?:(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\]):)?[1-9]\d*(?:-\d+)?(?:\/(?:tcp|udp))?$/;
 
-function isOwnPort(word: string, context: Context): boolean {
+function isOwnPort(word: string, context: RuleContext): boolean {
   const text = context.expand(word);
   if (!localPort.test(text)) return false;
   if (context.isOpen(word)) return true;
   const range = parsePorts(text);
-  return range !== null && coversPorts(context.ports, range.port, range.last);
+  return range !== null && spansCoverPorts(context.ports, range.port, range.last);
 }
 
-function portFault({ project, ports: spans }: Context): Fault {
+function portFault({ project, ports: spans }: RuleContext): RuleViolation {
   const remedy =
     spans.length === 0
       ? `ask an admin for some, with musterctl limits set ${project} --ports`
@@ -182,7 +197,7 @@ function portFault({ project, ports: spans }: Context): Fault {
   return ['confined-port', `is not a port of ${project}: ${remedy}`];
 }
 
-export const ports: Rule = (value, context) => {
+export const ports: OptionValueRule = (value, context) => {
   if (context.instance.endsWith('.timer'))
     return [
       'confined-port',
@@ -190,16 +205,16 @@ export const ports: Rule = (value, context) => {
     ];
   const isOwn = (word: string): boolean =>
     word === 'auto' ? context.ports.length > 0 : isOwnPort(word, context);
-  return wordsOf(value.replaceAll(',', ' ')).every(isOwn) ? null : portFault(context);
+  return splitAtBlanks(value.replaceAll(',', ' ')).every(isOwn) ? null : portFault(context);
 };
 
-export const listen: Rule = (value, context) =>
+export const listen: OptionValueRule = (value, context) =>
   isOwnPort(value, context) && !/[/-]/.test(context.expand(value)) ? null : portFault(context);
 
 /** Returns the effective `Check=` value if it probes a port that the unit does not declare. */
 function strayCheck(name: string, file: UnitFile): string | null {
   const claims = readResources(file, name).resources?.ports ?? [];
-  const probe = readCheck({ file, name, ports: claims }, () => null).check?.probe;
+  const probe = readHealthCheck({ file, name, ports: claims }, () => null).check?.probe;
   if (probe === undefined || !('port' in probe) || probe.port === autoPort) return null;
   return claims.some(({ port }) => port === probe.port) ? null : lastFleetLine(file, 'Check');
 }
@@ -208,7 +223,7 @@ function fleetLine(name: string, value: string): UnitFile {
   return { options: [{ section: fleetSection, name, value }] };
 }
 
-export const check: Rule = (value, context) => {
+export const check: OptionValueRule = (value, context) => {
   const text = lastFleetLine(fleetLine('Check', value), 'Check') ?? '';
   if (/^exec(?:\s|$)/.test(text)) {
     const line = text.slice('exec'.length).trim();
@@ -221,7 +236,7 @@ export const check: Rule = (value, context) => {
 };
 
 /** Checks the host of a route. `readRouteLines` already refuses ports that the unit lacks. */
-export const route: Rule = (value, { project, hosts, expand, isOpen }) => {
+export const route: OptionValueRule = (value, { project, hosts, expand, isOpen }) => {
   const [, host] = /^(?:http:\/\/)?([\w.%-]+)(?:[/ \t]|$)/.exec(value) ?? [];
   if (host === undefined)
     return ['confined-host', 'has to begin with a plain host: write it like Route=example.com/api'];
@@ -234,8 +249,8 @@ export const route: Rule = (value, { project, hosts, expand, isOpen }) => {
 /** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
 function destinationFault(
   written: string,
-  { project, expand, destinations }: Context,
-): Fault | null {
+  { project, expand, destinations }: RuleContext,
+): RuleViolation | null {
   const path = expand(written);
   if (path.length > 255 || !/^\/srv(?:\/\.?\w[\w.@-]*)+$/.test(path)) {
     return [
@@ -252,10 +267,10 @@ function destinationFault(
   return ['confined-files', `lies in the destination ${outer}: choose one beside it`];
 }
 
-export const files: Rule = (value, context) => {
+export const files: OptionValueRule = (value, context) => {
   const [source] = readSources(fleetLine('Files', value)).sources;
   return destinationFault(source?.destination ?? '', context);
 };
 
-export const tree: Rule = (value, context) =>
+export const tree: OptionValueRule = (value, context) =>
   destinationFault(readTreeLine(value)?.place.replace(/:arch=[\w-]+$/, '') ?? '', context);

@@ -2,7 +2,7 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { boundSources, sourcesFor } from './tree-lines.ts';
 
 /** The requirements that a unit's `Files=` place on a machine. */
-export interface FileNeeds {
+export interface FileRequirements {
   /** Absent if the unit has no `Files=` sources. */
   readonly files?: {
     /** The architectures for which every destination has a source, sorted. Null means any. */
@@ -10,7 +10,7 @@ export interface FileNeeds {
   };
 }
 
-export function readFileNeeds(file: UnitFile): FileNeeds {
+export function readFileRequirements(file: UnitFile): FileRequirements {
   const sources = boundSources(file) ?? [];
   if (sources.length === 0) return {};
   if (sourcesFor(sources, undefined) !== null) return { files: { architectures: null } };
@@ -21,7 +21,7 @@ export function readFileNeeds(file: UnitFile): FileNeeds {
 
 /** Explains why the unit's files do not suit an architecture. Null if they do, or it is unknown. */
 export function architectureMismatch(
-  needs: FileNeeds['files'],
+  needs: FileRequirements['files'],
   architecture: string | undefined,
 ): string | null {
   const suited = needs?.architectures ?? null;
@@ -32,7 +32,7 @@ export function architectureMismatch(
 
 /** Explains why a machine may not support the unit's `Files=`. Null if it certainly does. */
 export function unknownFileSupport(
-  needs: FileNeeds['files'],
+  needs: FileRequirements['files'],
   machine: { readonly knowsFiles: boolean; readonly architecture?: string | undefined },
 ): string | null {
   if (needs === undefined) return null;

@@ -3,7 +3,7 @@ import { InvalidInputError } from '../runtime/errors.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import type { ManifestEntry } from './manifest.ts';
 import { layoutOf, mountAround } from './mounts.ts';
-import type { Layout, Mount, TreePath } from './mounts.ts';
+import type { Layout, UnitMount, TreePath } from './mounts.ts';
 import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
 import { placeOf, readSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
@@ -115,7 +115,7 @@ export function kindInTree(entries: Entries, { inside }: Pick<TreePath, 'inside'
   return type === 'file' || type === 'folder' ? type : null;
 }
 
-function kindOf({ what }: Mount, entriesAt: (place: string) => Entries): Kind {
+function kindOf({ what }: UnitMount, entriesAt: (place: string) => Entries): Kind {
   if (typeof what === 'object') return kindInTree(entriesAt(what.place), what) ?? 'folder';
   return what === 'file' ? what : 'folder';
 }

@@ -1,6 +1,6 @@
 import { splitArguments } from '../quadlet/images.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
-import { lastOption, optionValues, parseBoolean } from '../unit-file/parser.ts';
+import { lastOption, optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPaths } from './host-paths.ts';
 import type { HostPath } from './host-paths.ts';
@@ -17,7 +17,7 @@ export interface TreePath {
 }
 
 /** Something that systemd or podman puts into the file system that a unit sees. */
-export interface Mount {
+export interface UnitMount {
   /** The unit file line that causes the mount, as `Option=value`. Null for an implicit mount. */
   readonly line: string | null;
   /** The mount point as the unit sees it, with specifiers expanded. */
@@ -35,7 +35,7 @@ export interface Mount {
 
 /** Where a unit file mounts its trees and other paths. It is the same for all architectures. */
 export interface Layout {
-  readonly mounts: readonly Mount[];
+  readonly mounts: readonly UnitMount[];
   /** The host paths that lead into trees. */
   readonly paths: readonly (HostPath & TreePath)[];
   /** The entry of `paths` that is the unit's `RootDirectory=` or `RootImage=`, if any. */
@@ -91,7 +91,7 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
 }
 
 /** Returns the mount that contains another mount's mount point, or null if that is on the host. */
-export function mountAround({ mounts }: Layout, { target }: Mount): Mount | null {
+export function mountAround({ mounts }: Layout, { target }: UnitMount): UnitMount | null {
   const others = mounts.filter((each) => each.target !== target);
   return nearest(others, target);
 }
@@ -101,37 +101,40 @@ export function lineAt({ options }: UnitFile, index: number): string {
 }
 
 /** Returns each word of a list in `[Service]`, with its line. */
-export function serviceWords(file: UnitFile, option: string): { line: string; word: string }[] {
+export function serviceOptionWords(
+  file: UnitFile,
+  option: string,
+): { line: string; word: string }[] {
   return optionValues(file, 'Service', option).flatMap((value) =>
     splitArguments(value).map((word) => ({ line: `${option}=${value}`, word })),
   );
 }
 
 /** Returns the last value of a boolean in `[Service]`, or null if it is missing or invalid. */
-export function serviceSwitch(file: UnitFile, option: string): boolean | null {
-  return parseBoolean(lastOption(file, 'Service', option));
+export function serviceBooleanOption(file: UnitFile, option: string): boolean | null {
+  return parseSystemdBoolean(lastOption(file, 'Service', option));
 }
 
-function nearest<T extends Mount>(mounts: readonly T[], path: string): T | null {
+function nearest<T extends UnitMount>(mounts: readonly T[], path: string): T | null {
   const above = mounts.filter(({ target }) => pathBelow(target, path) !== null);
   return above.sort((a, b) => b.target.length - a.target.length)[0] ?? null;
 }
 
-function implied(what: Mount['what'], targets: readonly string[]): Mount[] {
+function implied(what: UnitMount['what'], targets: readonly string[]): UnitMount[] {
   return targets.map((target) => ({ line: null, target, what }));
 }
 
-function serviceMounts(file: UnitFile, expand: ExpandPath): Mount[] {
-  type Found = [target: string, what: Mount['what'], from?: string];
+function serviceMounts(file: UnitFile, expand: ExpandPath): UnitMount[] {
+  type Found = [target: string, what: UnitMount['what'], from?: string];
   const read = (option: string, toMounts: (parts: string[]) => Found[]) =>
-    serviceWords(file, option).flatMap(({ line, word }) =>
+    serviceOptionWords(file, option).flatMap(({ line, word }) =>
       toMounts(word.replace(/^-/, '').split(':')).map(([path, what, from = '']) => {
         return { line, target: expand(path), what, from: expand(from) };
       }),
     );
   const hasPrivateTmp = ['PrivateTmp', 'DynamicUser'].some(
     (option) =>
-      lastOption(file, 'Service', option) !== null && serviceSwitch(file, option) !== false,
+      lastOption(file, 'Service', option) !== null && serviceBooleanOption(file, option) !== false,
   );
   return [
     ...['BindPaths', 'BindReadOnlyPaths'].flatMap((option) =>
@@ -149,9 +152,9 @@ function serviceMounts(file: UnitFile, expand: ExpandPath): Mount[] {
   ];
 }
 
-function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandPath): Mount[] {
+function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandPath): UnitMount[] {
   const emptied = new Set<string>();
-  const mounts = [...file.options.entries()].reverse().flatMap(([index, option]): Mount[] => {
+  const mounts = [...file.options.entries()].reverse().flatMap(([index, option]): UnitMount[] => {
     const { section, name } = option;
     if (section !== 'Container' && section !== 'Pod') return [];
     if (option.value === '') emptied.add(name);
@@ -165,7 +168,7 @@ function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandP
   return [...mounts.reverse(), ...implied('file', ofPodman)];
 }
 
-function containerMount(option: string, value: string): Omit<Mount, 'line'> | null {
+function containerMount(option: string, value: string): Omit<UnitMount, 'line'> | null {
   const [first = '', second] = value.split(':');
   const field = (names: string): string | undefined =>
     new RegExp(`(?:^|,)(?:${names})=([^,]*)`).exec(value)?.[1];

@@ -1,7 +1,7 @@
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 
 /** The directories that these specifiers stand for in the system's manager. */
-export const systemDirectories: Readonly<Record<string, string>> = {
+export const directorySpecifiers: Readonly<Record<string, string>> = {
   '%C': '/var/cache',
   '%d': '/run/credentials',
   '%E': '/etc',
@@ -20,7 +20,7 @@ export type ExpandPath = (path: string) => string;
  * The expanded paths have no `.`, `..` or empty parts, but keep `%%` and unknown specifiers.
  * @param unit - the unit's name, or null to leave the specifiers of the name unexpanded
  */
-export function pathExpander(unit: string | null, directories = systemDirectories): ExpandPath {
+export function pathExpander(unit: string | null, directories = directorySpecifiers): ExpandPath {
   const valueOf = (specifier: string): string =>
     (specifier === '%d' ? undefined : directories[specifier])?.replaceAll('%', '%%') ??
     (unit === null || specifier === '%%' ? specifier : partOfName(specifier, unit));

@@ -21,7 +21,7 @@ export interface FileSource {
   readonly architecture: string | null;
 }
 
-interface ReadSources {
+interface ParsedFileSources {
   /** The sources of `Files=` come first. Lines that are replaced or have a problem are left out. */
   readonly sources: readonly FileSource[];
   readonly problems: readonly string[];
@@ -44,7 +44,7 @@ const architectures = [
 const example = 'an example is Files=../dist:/opt/shop';
 
 /** Reads a unit's `Files=` sources. The result is the same for a template and its instances. */
-export function readSources(file: UnitFile): ReadSources {
+export function readSources(file: UnitFile): ParsedFileSources {
   const byPlace = new Map<string, FileSource>();
   let problems: string[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {

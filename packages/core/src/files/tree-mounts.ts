@@ -4,7 +4,7 @@ import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
-import { serviceSwitch } from './mounts.ts';
+import { serviceBooleanOption } from './mounts.ts';
 import type { Layout, TreePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
@@ -115,7 +115,10 @@ function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Lin
   lines.push(...rootLines(file, layout, placement));
   if (lines.length === 0) return [];
   const hasUsers = lastOption(file, 'Service', 'PrivateUsers') !== null;
-  if (placement.isUserManager && (!hasUsers || serviceSwitch(file, 'PrivateUsers') === false))
+  if (
+    placement.isUserManager &&
+    (!hasUsers || serviceBooleanOption(file, 'PrivateUsers') === false)
+  )
     lines.push(['PrivateUsers', 'yes']);
   if (placement.isNoexec) {
     const paths = [...(layout.root === null ? [] : ['/']), ...destinations.map(({ to }) => to)];

@@ -39,7 +39,7 @@ export interface RunRequest {
  * earlier request with the same id may have started the command. `not-runnable` means that the kind
  * of work does not suit the unit.
  */
-type RunRefusal =
+type ExecRefusalCode =
   | 'invalid-run'
   | 'other-boot'
   | 'unknown-run'
@@ -52,9 +52,9 @@ type RunRefusal =
 
 /** A request of `musterctl run` was refused, and has started nothing. */
 export class RunRefusedError extends MusterError {
-  readonly code: RunRefusal;
+  readonly code: ExecRefusalCode;
 
-  constructor(code: RunRefusal, message: string) {
+  constructor(code: ExecRefusalCode, message: string) {
     super(message);
     this.code = code;
   }

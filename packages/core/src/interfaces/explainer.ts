@@ -82,14 +82,14 @@ export const pendingCodes = [
   'data-absent',
   'unreadable',
 ] as const;
-export type PendingCode = (typeof pendingCodes)[number];
+export type PendingUnitCode = (typeof pendingCodes)[number];
 
 /** A loaded or launched unit that no present machine has. */
 export interface PendingUnit {
   readonly unit: string;
   /** The absent machine that the unit is assigned to. Null if the unit is unassigned. */
   readonly machine: string | null;
-  readonly code: PendingCode;
+  readonly code: PendingUnitCode;
   /** A short human-readable explanation of why the unit is pending. */
   readonly reason: string;
 }

@@ -1,5 +1,11 @@
-import { layoutOf, lineAt, mountAround, serviceSwitch, serviceWords } from '../files/mounts.ts';
-import type { Layout, Mount } from '../files/mounts.ts';
+import {
+  layoutOf,
+  lineAt,
+  mountAround,
+  serviceBooleanOption,
+  serviceOptionWords,
+} from '../files/mounts.ts';
+import type { Layout, UnitMount } from '../files/mounts.ts';
 import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
 import { readSources } from '../files/sources.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
@@ -73,7 +79,7 @@ function few(sentences: readonly string[]): string[] {
   return firstFewSentences([...new Set(sentences)], (sentence) => sentence);
 }
 
-function hidingProblem(mount: Mount, directories: readonly string[]): string | null {
+function hidingProblem(mount: UnitMount, directories: readonly string[]): string | null {
   const { line, target, destination } = mount;
   if (destination === undefined) return null;
   const hidden = ['/etc/hosts', ...directories].find((path) => pathBelow(target, path) !== null);
@@ -82,14 +88,14 @@ function hidingProblem(mount: Mount, directories: readonly string[]): string | n
   return own === undefined ? null : `${line} lies in muster's ${own}: choose another destination`;
 }
 
-function collision(mount: Mount, { mounts }: Layout): string | null {
+function collision(mount: UnitMount, { mounts }: Layout): string | null {
   const other = mounts.find((each) => each.target === mount.target && each.line !== null);
   if (mount.line === null || other === undefined || other === mount) return null;
   if (typeof mount.what !== 'object' && typeof other.what !== 'object') return null;
   return `${mount.line} and ${other.line} are both mounted at ${mount.target}: remove or move one of them`;
 }
 
-function mountPointProblem(mount: Mount, layout: Layout): string | null {
+function mountPointProblem(mount: UnitMount, layout: Layout): string | null {
   const around = mountAround(layout, mount);
   if (typeof around?.what !== 'object') return null;
   if (mount.what === 'link')
@@ -101,7 +107,7 @@ function mountPointProblem(mount: Mount, layout: Layout): string | null {
 
 function writeProblems(file: UnitFile, layout: Layout): string[] {
   const opened = ['ReadWritePaths', 'ReadWriteDirectories']
-    .flatMap((option) => serviceWords(file, option))
+    .flatMap((option) => serviceOptionWords(file, option))
     .flatMap(({ line, word }) => {
       const target = layout.expand(word.replace(/^[-+]+/, ''));
       const { what } =
@@ -113,7 +119,7 @@ function writeProblems(file: UnitFile, layout: Layout): string[] {
       return `${line} would make ${what.place} writable, which units share: keep data in StateDirectory=, or mount a folder there with BindPaths=`;
     });
   const bound = ['BindPaths', 'BindReadOnlyPaths']
-    .flatMap((option) => serviceWords(file, option))
+    .flatMap((option) => serviceOptionWords(file, option))
     .flatMap(({ line, word }) => {
       const from = layout.locate(word.replace(/^-|:.*/g, ''));
       if (from === null) return [];
@@ -123,7 +129,7 @@ function writeProblems(file: UnitFile, layout: Layout): string[] {
 }
 
 function rootProblems(file: UnitFile, { root }: Layout): string[] {
-  if (root === null || serviceSwitch(file, 'MountAPIVFS') !== false) return [];
+  if (root === null || serviceBooleanOption(file, 'MountAPIVFS') !== false) return [];
   const line = lineAt(file, root.index);
   return [`${line} is read-only, so it needs a /run of its own: remove MountAPIVFS=no`];
 }
@@ -150,7 +156,8 @@ function serviceWarnings(file: UnitFile, { mounts, root }: Layout): string[] {
   );
   const hidden = destinations.filter(
     ({ target }) =>
-      serviceSwitch(file, 'ProtectHome') === true && /^\/(?:home|root|run\/user)\//.test(target),
+      serviceBooleanOption(file, 'ProtectHome') === true &&
+      /^\/(?:home|root|run\/user)\//.test(target),
   );
   const commands = (root?.option === 'RootDirectory' ? commandOptions : []).flatMap((option) =>
     optionValues(file, 'Service', option).map((command) => `${option}=${command}`),

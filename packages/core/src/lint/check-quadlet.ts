@@ -6,11 +6,11 @@ import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import {
-  declaredTypes,
-  followNames,
-  lastUnquoted,
+  declaredQuadletTypes,
+  followQuadletReferences,
+  lastOptionUnquoted,
   mountSources,
-  namedFiles,
+  referencedQuadletFiles,
   splitFiles,
   unquote,
 } from '../quadlet/stored-text.ts';
@@ -30,7 +30,7 @@ export function checkQuadlet(
   name: string,
   requirements: Requirements,
 ): UnitFileFindings {
-  const [type, other] = declaredTypes(file);
+  const [type, other] = declaredQuadletTypes(file);
   if (type === undefined) return { problems: [], warnings: [] };
   const section = quadletSections[type];
   const fileName = quadletFileName(name, type);
@@ -74,7 +74,7 @@ function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): st
   if (type !== 'pod' && !has('Image') && !has('Rootfs')) {
     problems.push(`section [${section}] needs Image=${type === 'image' ? '' : ' or Rootfs='}`);
   }
-  const pod = lastUnquoted(file, 'Container', 'Pod');
+  const pod = lastOptionUnquoted(file, 'Container', 'Pod');
   if (pod !== '' && !pod.endsWith('.pod')) {
     problems.push(`Pod=${pod} has to name a .pod file: write Pod=${pod}.pod`);
   }
@@ -94,7 +94,7 @@ function cgroupProblems(file: UnitFile): string[] {
 
 function fileProblems(file: UnitFile, fileName: string): string[] {
   const { embedded } = splitFiles(file);
-  const missing = [...followNames(file, (name) => embedded.get(name))]
+  const missing = [...followQuadletReferences(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
   // Most relative paths become `Files=` sources. The rest would be meaningless on a machine.
@@ -124,11 +124,11 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
 }
 
 function imageWarnings(file: UnitFile, section: string): string[] {
-  const given = lastUnquoted(file, section, 'Image');
+  const given = lastOptionUnquoted(file, section, 'Image');
   const named = splitFiles(file).embedded.get(given);
-  const image = named === undefined ? given : lastUnquoted(named, 'Image', 'Image');
+  const image = named === undefined ? given : lastOptionUnquoted(named, 'Image', 'Image');
   if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
-  if (image === '' || namedFiles(file).includes(image)) return [];
+  if (image === '' || referencedQuadletFiles(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [
       `Image=${image} is known only when the container starts, so it is not pulled before the old one is stopped`,
@@ -165,9 +165,9 @@ const defaultTimeoutMs = 90_000;
 
 /** Warns if systemd's start timeout would end the container before it can become healthy. */
 function timeoutWarnings(file: UnitFile): string[] {
-  const period = lastUnquoted(file, 'Container', 'HealthStartPeriod');
+  const period = lastOptionUnquoted(file, 'Container', 'HealthStartPeriod');
   const periodMs = parseTimeSpan(period) ?? 0;
-  const notify = lastUnquoted(file, 'Container', 'Notify');
+  const notify = lastOptionUnquoted(file, 'Container', 'Notify');
   const args = optionValues(file, 'Container', 'PodmanArgs').join(' ');
   // Without such a setting, the start job ends once the container exists, and cannot time out.
   const waitsUntilReady =
@@ -188,7 +188,7 @@ function timeoutWarnings(file: UnitFile): string[] {
 }
 
 function unreadableCredentials(file: UnitFile): string[] {
-  const user = lastUnquoted(file, 'Container', 'User');
+  const user = lastOptionUnquoted(file, 'Container', 'User');
   if (/^(?:root|0|)(?::|$)/.test(user)) return [];
   const mounts = ['Volume', 'Mount'].flatMap((option) =>
     optionValues(file, 'Container', option).flatMap((value) => {

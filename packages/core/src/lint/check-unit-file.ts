@@ -1,10 +1,10 @@
 import { networkNameWarnings } from '../options/network-name.ts';
-import { fleetSection, isMisspelt } from '../options/option-values.ts';
+import { fleetSection, isMisspeltFleetSection } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import { isOneshot, remainsAfterExit } from '../options/service-type.ts';
-import { dataWarnings } from '../options/sticky.ts';
+import { localDataWarnings } from '../options/sticky.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
-import { declaredTypes } from '../quadlet/stored-text.ts';
+import { declaredQuadletTypes } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { readInstallSection } from '../unit-file/install-section.ts';
@@ -46,7 +46,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...manualJobWarnings(file),
       // The clients of a route need no name in .muster.
       ...(requirements.routes ? [] : networkNameWarnings(name, requirements.resources)),
-      ...dataWarnings(file, name, requirements),
+      ...localDataWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
       ...files.warnings,
       ...foreignSections(file, name),
@@ -88,11 +88,11 @@ const typeSections: ReadonlyMap<string, string> = new Map([
 function foreignSections(file: UnitFile, name: string): string[] {
   const { type } = parseUnitName(name);
   const own = typeSections.get(type);
-  const ofPodman = declaredTypes(file).flatMap((each) => [quadletSections[each], 'Quadlet']);
+  const ofPodman = declaredQuadletTypes(file).flatMap((each) => [quadletSections[each], 'Quadlet']);
   const foreign = [...new Set(file.options.map((option) => option.section))]
     .filter((section) => section !== 'Unit' && section !== 'Install' && section !== own)
     .filter((section) => !ofPodman.includes(section))
-    .filter((section) => !section.startsWith('X-') && !isMisspelt(section));
+    .filter((section) => !section.startsWith('X-') && !isMisspeltFleetSection(section));
   return firstFewSentences(
     foreign,
     (section) => `systemd ignores section [${section}] in a .${type} unit`,

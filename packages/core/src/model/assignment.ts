@@ -121,9 +121,9 @@ export interface PlacementFailures {
  * What happens to a unit when its machine loses contact with etcd. `keep`: the unit runs on.
  * `stop`: it is stopped before another machine may start it, so that it never runs twice.
  */
-export const onPartitions = ['keep', 'stop'] as const;
+export const onPartitionPolicies = ['keep', 'stop'] as const;
 
-export type OnPartition = (typeof onPartitions)[number];
+export type OnPartition = (typeof onPartitionPolicies)[number];
 
 /** Whether to withhold the unit file, lest another unit start a copy that must not run twice. */
 export function getsNoFile({ role, onPartition }: Assignment): boolean {

@@ -78,7 +78,7 @@ export function readCrash(f: Fields): Crash {
 }
 
 /** The TCP port that a probe connects to, on the unit's own machine. */
-export interface Listener {
+export interface ProbeTarget {
   /** Equals `autoPort` for `Ports=auto`, or in a template whose ports depend on the instance. */
   readonly port: number;
   /** The address that the unit binds. If null, the probe uses the machine's address for clients. */
@@ -94,8 +94,8 @@ export type Probe =
       readonly host: string | null;
       /** The request path with its query string, already URL-encoded. */
       readonly path: string;
-    } & Listener)
-  | ({ readonly type: 'tcp' } & Listener)
+    } & ProbeTarget)
+  | ({ readonly type: 'tcp' } & ProbeTarget)
   /** `command` is in the syntax of `ExecStart=`, with its specifiers. */
   | { readonly type: 'exec'; readonly command: string }
   | { readonly type: 'container' };

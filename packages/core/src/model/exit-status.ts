@@ -88,4 +88,4 @@ export function failureText(unit: string, result: string, exit: ProcessExit | nu
 }
 
 /** The exit status with which systemd reports that it could not execute the program. */
-export const execFailed = 203;
+export const execFailedExitStatus = 203;

@@ -1,5 +1,5 @@
 import type { Address } from '../model/address.ts';
-import { isLabel } from '../options/network-name.ts';
+import { isDnsLabel } from '../options/network-name.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { nameTable } from './name-table.ts';
 
@@ -31,7 +31,7 @@ export function hostsLines(addresses: Iterable<Address>): string[] {
 /** Returns the machine's name in `.muster`, using its id if the reported host name is invalid. */
 function machineName({ hostname, machine }: Address): string {
   const name = [hostname.toLowerCase(), machine.slice(0, 8)].find(
-    (each) => each.length <= maxHostnameBytes && each.split('.').every(isLabel),
+    (each) => each.length <= maxHostnameBytes && each.split('.').every(isDnsLabel),
   );
   return `${name ?? 'unknown'}.machine.muster`;
 }

@@ -1,7 +1,7 @@
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 
 /** How long a unit may be down, and when it counts as up, while muster moves or restarts units. */
-export interface Availability {
+export interface AvailabilityPolicy {
   readonly maxUnavailable: MaxUnavailable;
   /** `MinReadySec=`: a new copy has to be up for this long before the old one may end. */
   readonly minReadyMs: number;
@@ -19,7 +19,7 @@ interface MaxUnavailable {
 
 export const availabilityOptions = ['MaxUnavailable', 'MinReadySec'] as const;
 
-export const defaultAvailability: Availability = {
+export const defaultAvailability: AvailabilityPolicy = {
   maxUnavailable: { amount: 1, isPercent: false, isDefault: true },
   // Most broken units fail right after their start, so a short wait is enough.
   minReadyMs: 2_000,
@@ -37,7 +37,7 @@ export function readAvailability(
   valueOf: (option: string) => string | null,
   hasNetworkName = false,
 ): {
-  readonly availability: Availability;
+  readonly availability: AvailabilityPolicy;
   readonly problems: readonly string[];
 } {
   const problems: string[] = [];
@@ -70,7 +70,7 @@ export function readAvailability(
  * that names the unit can then change or move it.
  */
 export function availabilityWarnings(
-  { maxUnavailable }: Availability,
+  { maxUnavailable }: AvailabilityPolicy,
   hasToStopFirst: boolean,
 ): readonly string[] {
   if (maxUnavailable.amount > 0 || !hasToStopFirst) return [];

@@ -1,5 +1,5 @@
 import { firstFewSentences } from '../text/first-few.ts';
-import { isYes, lastOption } from '../unit-file/parser.ts';
+import { isSystemdTrue, lastOption } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import {
@@ -9,7 +9,7 @@ import {
   templateOf,
 } from '../unit-file/unit-name.ts';
 import { isPeer, readPeer } from './machine-of.ts';
-import { readNames, unique } from './option-values.ts';
+import { readUnitNames, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
@@ -68,7 +68,7 @@ export function companionWarnings(
 
 /** Returns the unit that a timer, path unit or socket starts, or null for other unit types. */
 export function triggeredUnit(file: UnitFile, name: string): string | null {
-  const started = triggeredBy(file, name);
+  const started = triggeredCompanion(file, name);
   return started === null ? null : (started.unit ?? started.template);
 }
 
@@ -89,7 +89,7 @@ export function onceMisuses(
       : []),
     ...['BindsTo', 'Requisite'].flatMap((option) =>
       firstFewSentences(
-        readNames(file, name, 'Unit', [option]).filter(isJob),
+        readUnitNames(file, name, 'Unit', [option]).filter(isJob),
         (job) =>
           `${option}=${job} of ${name} needs an active unit, and a job with Once=yes is inactive after a reboot: use Requires=`,
       ),
@@ -124,13 +124,13 @@ function handlerWarning({ unit, template, option }: Companion): string {
 
 function companionsOf(file: UnitFile, name: string): Companion[] {
   const handlers = ['OnFailure', 'OnSuccess'].flatMap((option) =>
-    readNames(file, name, 'Unit', [option])
+    readUnitNames(file, name, 'Unit', [option])
       .filter((unit) => !isOfHost(unit) && unit !== name)
       .map((unit): Companion => {
         return { unit, template: templateOf(unit), kind: 'handler', option: `${option}=${unit}` };
       }),
   );
-  const started = triggeredBy(file, name);
+  const started = triggeredCompanion(file, name);
   return started === null ? handlers : [...handlers, started];
 }
 
@@ -146,11 +146,11 @@ export function isTrigger(name: string): boolean {
 }
 
 /** Returns the unit that a timer, path or socket starts. */
-export function triggeredBy(file: UnitFile, name: string): Companion | null {
+export function triggeredCompanion(file: UnitFile, name: string): Companion | null {
   const { prefix, stem, type, isTemplate } = parseUnitName(name);
   const [section, option] = triggers.get(type) ?? [];
   if (section === undefined || option === undefined) return null;
-  if (type === 'socket' && isYes(lastOption(file, section, 'Accept'))) {
+  if (type === 'socket' && isSystemdTrue(lastOption(file, section, 'Accept'))) {
     const template = `${prefix}@.service`;
     return { unit: null, template, kind: 'handler', option: 'Accept=yes' };
   }

@@ -1,6 +1,6 @@
-import type { Listener, Probe } from '../model/check-state.ts';
+import type { ProbeTarget, Probe } from '../model/check-state.ts';
 import { autoPort } from '../model/route.ts';
-import { lastUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
+import { lastOptionUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -34,7 +34,7 @@ const timeOptions = [
   'CheckRestartSec',
 ] as const;
 
-export const checkOptions = ['Check', ...timeOptions] as const;
+export const healthCheckOptions = ['Check', ...timeOptions] as const;
 
 /** The limit of the time spans. A longer one is probably a mistake. */
 const maxSpanMs = 3_600_000;
@@ -43,7 +43,10 @@ const maxSpanMs = 3_600_000;
  * Returns a parser for the time spans in `[X-Fleet]`. The parser returns null if an option is
  * absent or invalid, and adds the reason to `problems`.
  */
-export function spanReader(valueOf: (option: string) => string | null, problems: string[]) {
+export function timeSpanOptionReader(
+  valueOf: (option: string) => string | null,
+  problems: string[],
+) {
   return (option: string, leastMs = 0): number | null => {
     const value = valueOf(option);
     if (value === null) return null;
@@ -68,12 +71,12 @@ interface Source {
 }
 
 /** Parses `Check=` and its time options. `valueOf` returns an option's last value, or null. */
-export function readCheck(
+export function readHealthCheck(
   source: Source,
   valueOf: (option: string) => string | null,
 ): UnitFileFindings & { check: Check | null } {
   const problems: string[] = [];
-  const span = spanReader(valueOf, problems);
+  const span = timeSpanOptionReader(valueOf, problems);
   // A command keeps its quotes and specifiers, which `valueOf` would resolve.
   const written = lastFleetLine(source.file, 'Check');
   const text = written ?? source.implied ?? null;
@@ -120,7 +123,7 @@ export function portsDependOnInstance({ options }: UnitFile, name: string): bool
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
 export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
-  const pod = splitFiles(file).embedded.get(lastUnquoted(file, 'Container', 'Pod'));
+  const pod = splitFiles(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
 }
 
@@ -174,9 +177,9 @@ function containerProblem(file: UnitFile): string | null {
   const user = lastOption(file, 'Service', 'User') ?? '';
   if (!/^(?:root|0|)$/.test(user))
     return `cannot see the containers of User=${user} in [Service]: ask a published port, as in Check=/up`;
-  const command = lastUnquoted(file, 'Container', 'HealthCmd');
+  const command = lastOptionUnquoted(file, 'Container', 'HealthCmd');
   const hasOther =
-    lastUnquoted(file, 'Container', 'Image') !== '' ||
+    lastOptionUnquoted(file, 'Container', 'Image') !== '' ||
     optionValues(file, 'Container', 'PodmanArgs').some((args) => args.includes('--health-cmd'));
   return command === 'none' || (command === '' && !hasOther)
     ? 'needs a command in [Container], such as HealthCmd=pg_isready -q'
@@ -194,12 +197,12 @@ function containerWarnings(
       (what) =>
         `Check${what}Sec= has no effect, because podman runs this check: write Health${what}= in [Container]`,
     );
-  const interval = lastUnquoted(file, 'Container', 'HealthInterval') || '30s';
+  const interval = lastOptionUnquoted(file, 'Container', 'HealthInterval') || '30s';
   const isAskedInTime =
     (parseTimeSpan(interval) ?? 0) < startMs ||
-    lastUnquoted(file, 'Container', 'HealthCmd') === '' ||
-    lastUnquoted(file, 'Container', 'HealthStartupCmd') !== '' ||
-    lastUnquoted(file, 'Container', 'Notify') === 'healthy';
+    lastOptionUnquoted(file, 'Container', 'HealthCmd') === '' ||
+    lastOptionUnquoted(file, 'Container', 'HealthStartupCmd') !== '' ||
+    lastOptionUnquoted(file, 'Container', 'Notify') === 'healthy';
   if (isAskedInTime) return warnings;
   return [
     ...warnings,
@@ -241,7 +244,7 @@ function readListener(
   digits: string | undefined,
   { file, name, ports }: Source,
   example: (port: number) => string,
-): Listener | string {
+): ProbeTarget | string {
   const ofPod = portsOfPod(file, name);
   const claims = [...ports, ...(ofPod ?? [])].filter(({ protocol }) => protocol === 'tcp');
   const [first] = claims;
@@ -265,12 +268,12 @@ function readListener(
   // A probe of the container's inner port could reach another unit, and pass by mistake.
   const publishes =
     claims.some(({ option }) => option.startsWith('PublishPort=')) ||
-    (isAuto && lastUnquoted(file, 'Container', 'PublishPort') !== '');
+    (isAuto && lastOptionUnquoted(file, 'Container', 'PublishPort') !== '');
   return publishes && !parseUnitName(name).isTemplate
     ? `asks port ${port} of the machine, which the container does not publish; an example is ${usual}`
     : { port, address: null };
 }
 
-function listenerOf({ port, address }: PortClaim): Listener {
+function listenerOf({ port, address }: PortClaim): ProbeTarget {
   return { port, address: address === '0.0.0.0' ? null : address };
 }

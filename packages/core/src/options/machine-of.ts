@@ -5,14 +5,14 @@ import type { Glob } from '../text/glob.ts';
  * A word in `MachineOf=`: the name of one unit, or a glob. In a name, backslashes are ordinary
  * characters, as in `srv-a\x2db.mount`.
  */
-type PeerPattern =
+type MachineOfPattern =
   { readonly type: 'name'; readonly name: string } | { readonly type: 'glob'; readonly glob: Glob };
 
-export function readPeer(word: string): PeerPattern {
+export function readPeer(word: string): MachineOfPattern {
   if (!/[*?[]/.test(word)) return { type: 'name', name: word };
   return { type: 'glob', glob: compileGlob(word) };
 }
 
-export function isPeer(pattern: PeerPattern, unit: string): boolean {
+export function isPeer(pattern: MachineOfPattern, unit: string): boolean {
   return pattern.type === 'name' ? pattern.name === unit : pattern.glob.matches(unit);
 }

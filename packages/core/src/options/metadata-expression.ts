@@ -23,7 +23,7 @@ const presenceForm = new RegExp(`^(!?)(${keyForm})$`);
 const numberForm = /^[+-]?\d+(?:\.\d+)?$/;
 
 /** Parses `key!=value`, `key<8`, `key<=8`, `key>8` and `key>=8`, or returns null. */
-export function parseComparison(text: string): MetadataTest | null {
+export function parseMetadataComparison(text: string): MetadataTest | null {
   const [, key = '', operator = '', operand = ''] = operatorForm.exec(text) ?? [];
   if (operand === '' || /["=]/.test(operand)) return null;
   if (operator === '!=') return { type: 'not-in', key, values: [operand] };
@@ -32,7 +32,7 @@ export function parseComparison(text: string): MetadataTest | null {
 }
 
 /** Parses `key in (a, b)` and `key not in (a, b)`, or returns null. */
-export function parseMembership(text: string): MetadataTest | null {
+export function parseMetadataMembership(text: string): MetadataTest | null {
   const [, key = '', not, list = ''] = listForm.exec(text) ?? [];
   const values = list.split(',').map((value) => value.trim());
   if (key === '' || values.some((value) => value === '' || value.includes('"'))) return null;
@@ -40,13 +40,13 @@ export function parseMembership(text: string): MetadataTest | null {
 }
 
 /** Parses `key` and `!key`, or returns null. */
-export function parsePresence(text: string): MetadataTest | null {
+export function parseMetadataPresence(text: string): MetadataTest | null {
   const [, not, key = ''] = presenceForm.exec(text) ?? [];
   if (key === '') return null;
   return { type: not === '!' ? 'absent' : 'present', key };
 }
 
-export function isMetadataKeyForm(key: string): boolean {
+export function isValidMetadataKey(key: string): boolean {
   return new RegExp(`^${keyForm}$`).test(key);
 }
 

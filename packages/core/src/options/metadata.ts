@@ -1,10 +1,10 @@
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import {
-  isMetadataKeyForm,
-  parseComparison,
-  parseMembership,
-  parsePresence,
+  isValidMetadataKey,
+  parseMetadataComparison,
+  parseMetadataMembership,
+  parseMetadataPresence,
 } from './metadata-expression.ts';
 import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
 import { splitWords } from './option-values.ts';
@@ -27,7 +27,7 @@ export function readMetadata(
     if (condition === null) malformed.push(text);
     else if ('type' in condition) metadataTests.set(JSON.stringify(condition), condition);
     else {
-      if (!isMetadataKeyForm(condition.key)) impossible.push(condition.key);
+      if (!isValidMetadataKey(condition.key)) impossible.push(condition.key);
       const known = allowed.get(condition.key) ?? new Set<string>();
       allowed.set(condition.key, known.add(condition.value));
     }
@@ -52,7 +52,9 @@ export function readMetadata(
  */
 function readConditions(value: string): { text: string; condition: Condition | null }[] {
   const several = splitWords(value);
-  const whole = areConditions(several) ? null : (readCondition(value) ?? parsePresence(value));
+  const whole = areConditions(several)
+    ? null
+    : (readCondition(value) ?? parseMetadataPresence(value));
   const words = whole === null ? several : [];
   // A bare word is not taken as a key here, because it is more likely a part of a value.
   const read = words.map((text) => ({ text, condition: readCondition(text) }));
@@ -67,13 +69,13 @@ function readConditions(value: string): { text: string; condition: Condition | n
 function areConditions([first = '', ...more]: readonly string[]): boolean {
   return (
     readCondition(first) !== null &&
-    more.some((word) => parseComparison(word) !== null) &&
+    more.some((word) => parseMetadataComparison(word) !== null) &&
     more.every((word) => readCondition(word) !== null)
   );
 }
 
 function readCondition(text: string): Condition | null {
-  return parseComparison(text) ?? readPair(text) ?? parseMembership(text);
+  return parseMetadataComparison(text) ?? readPair(text) ?? parseMetadataMembership(text);
 }
 
 /** Parses `key=value`. Null unless there is exactly one `=`, no empty side and no quote. */

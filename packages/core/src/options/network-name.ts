@@ -14,14 +14,14 @@ interface NetworkNames {
 /** Returns the `.muster` host names for a unit with ports. Null if its name is no DNS label. */
 export function networkNames(unit: string): NetworkNames | null {
   const { prefix, instance } = parseUnitName(unit);
-  if (!isLabel(prefix) || prefix === 'machine') return null;
+  if (!isDnsLabel(prefix) || prefix === 'machine') return null;
   const name = `${prefix}.muster`;
   if (instance === null) return { own: name, group: null };
-  return isLabel(instance) ? { own: `${instance}.${name}`, group: name } : null;
+  return isDnsLabel(instance) ? { own: `${instance}.${name}`, group: name } : null;
 }
 
 /** Whether the text is a valid DNS label, in lower case. */
-export function isLabel(text: string): boolean {
+export function isDnsLabel(text: string): boolean {
   return /^(?!-)[a-z0-9-]{1,63}(?<!-)$/.test(text);
 }
 
@@ -31,18 +31,20 @@ export function reachablePorts(unit: string, resources: Resources | null): Reach
   if (networkNames(unit) === null) return [];
   const ports = new Map<string, ReachablePort>();
   if (resources.hasAutoPort) ports.set('auto', { port: autoPort, protocol: 'tcp' });
-  for (const { port, protocol } of resources.ports.filter(isReachable)) {
+  for (const { port, protocol } of resources.ports.filter(isNonLoopbackPort)) {
     ports.set(`${port}/${protocol}`, { port, protocol });
   }
   return [...ports.values()].sort((a, b) => a.port - b.port || (a.protocol < b.protocol ? -1 : 1));
 }
 
-export function isReachable({ address }: PortClaim): boolean {
+export function isNonLoopbackPort({ address }: PortClaim): boolean {
   return !/^127\.|^::1(?:%|$)/.test(address ?? '');
 }
 
 export function networkNameWarnings(unit: string, resources: Resources | null): string[] {
-  const option = resources?.hasAutoPort ? 'Ports=auto' : resources?.ports.find(isReachable)?.option;
+  const option = resources?.hasAutoPort
+    ? 'Ports=auto'
+    : resources?.ports.find(isNonLoopbackPort)?.option;
   if (option === undefined) return [];
   const { prefix, isTemplate } = parseUnitName(unit);
   if (networkNames(isTemplate ? `${prefix}.service` : unit) !== null) return [];

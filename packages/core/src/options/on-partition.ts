@@ -1,4 +1,4 @@
-import { onPartitions } from '../model/assignment.ts';
+import { onPartitionPolicies } from '../model/assignment.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
@@ -14,7 +14,7 @@ export function readOnPartition(
   value: string | null,
   unit: string,
 ): UnitFileFindings & { onPartition: OnPartition } {
-  const onPartition = onPartitions.find((known) => known === value) ?? 'keep';
+  const onPartition = onPartitionPolicies.find((known) => known === value) ?? 'keep';
   const { type } = parseUnitName(unit);
   const problems: string[] = [];
   if (value !== null && value !== onPartition) {

@@ -41,7 +41,7 @@ export function singleFleetValue(file: UnitFile, name: string, option: string): 
  * Returns the unit names or globs in these options. They contain no spaces, so that a line can list
  * several with or without quotes. The name of a Quadlet file stands for its unit.
  */
-export function readNames(
+export function readUnitNames(
   file: UnitFile,
   name: string,
   inSection: string,
@@ -78,13 +78,13 @@ export function misspeltFleetSections(file: UnitFile): string[] {
   const written = file.options.filter(({ name }) => name !== 'Confined');
   const sections = unique(written.map(({ section }) => section));
   return firstFewSentences(
-    sections.filter(isMisspelt),
+    sections.filter(isMisspeltFleetSection),
     (section) => `section [${section}] has no effect: [${fleetSection}] may be meant`,
   );
 }
 
 /** Returns whether `[X-Fleet]` may be meant. No section of systemd has a similar name. */
-export function isMisspelt(section: string): boolean {
+export function isMisspeltFleetSection(section: string): boolean {
   // The comparison is slow, and nearly every file has a `[Service]`.
   if (section === fleetSection || section === 'Service') return false;
   return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;

@@ -4,9 +4,15 @@ import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import { readMetadata } from './metadata.ts';
-import { isMetadataKeyForm } from './metadata-expression.ts';
+import { isValidMetadataKey } from './metadata-expression.ts';
 import type { MetadataTest } from './metadata-expression.ts';
-import { fleetSection, fleetValues, lastFleetValue, readNames, unique } from './option-values.ts';
+import {
+  fleetSection,
+  fleetValues,
+  lastFleetValue,
+  readUnitNames,
+  unique,
+} from './option-values.ts';
 
 /**
  * Preferences for choosing between machines that can take a unit. They never keep a unit from
@@ -37,13 +43,13 @@ export const preferenceOptions = [
   'SpreadUnits',
 ] as const;
 
-interface ReadPreferences extends UnitFileFindings {
+interface ParsedPreferences extends UnitFileFindings {
   /** Null if the unit has no preferences, or if they have no effect. */
   readonly preferences: Preferences | null;
 }
 
 /** Parses the placement preferences. `isFixed` means that the unit has no choice of machine. */
-export function readPreferences(file: UnitFile, name: string, isFixed: boolean): ReadPreferences {
+export function readPreferences(file: UnitFile, name: string, isFixed: boolean): ParsedPreferences {
   const given = preferenceOptions.filter((option) =>
     file.options.some((o) => o.name === option && o.section === fleetSection),
   );
@@ -52,10 +58,10 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   const [prefer, avoid] = (['PreferMetadata', 'AvoidMetadata'] as const).map((option) =>
     readMetadata(option, fleetValues(file, name, option)),
   );
-  const avoidUnits = readNames(file, name, fleetSection, ['AvoidUnits']);
-  const spreadUnits = readNames(file, name, fleetSection, ['SpreadUnits']);
+  const avoidUnits = readUnitNames(file, name, fleetSection, ['AvoidUnits']);
+  const spreadUnits = readUnitNames(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');
-  const isKey = key !== null && isMetadataKeyForm(key);
+  const isKey = key !== null && isValidMetadataKey(key);
   const preferences: Preferences = {
     prefer: testsOf(prefer),
     avoid: testsOf(avoid),

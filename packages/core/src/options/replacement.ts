@@ -1,10 +1,10 @@
 import { formatTimeSpan } from '../text/time-span.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
-import { parseBoolean } from '../unit-file/parser.ts';
-import { spanReader } from './health-check.ts';
+import { parseSystemdBoolean } from '../unit-file/parser.ts';
+import { timeSpanOptionReader } from './health-check.ts';
 
 /** How the copies of a unit are drained, and whether one that fails a change is rolled back. */
-export interface Replacement {
+export interface ReplacementPolicy {
   /** `DrainSec=`: the longest wait for clients before a stop. Null if a stop does not wait. */
   readonly drainMs: number | null;
   /** `CanarySec=`: how long a change's first instance must be up. At least `MinReadySec=`. */
@@ -44,11 +44,11 @@ interface Traits {
 export function readReplacement(
   valueOf: (option: string) => string | null,
   traits: Traits,
-): UnitFileFindings & { replacement: Replacement } {
+): UnitFileFindings & { replacement: ReplacementPolicy } {
   const problems: string[] = [];
-  const span = spanReader(valueOf, problems);
+  const span = timeSpanOptionReader(valueOf, problems);
   const rollback = valueOf('Rollback');
-  const rollsBack = parseBoolean(rollback);
+  const rollsBack = parseSystemdBoolean(rollback);
   if (rollback !== null && rollsBack === null)
     problems.push(`Rollback=${rollback} is neither yes nor no`);
   if (rollsBack === true && !traits.isService)
@@ -76,7 +76,7 @@ export function readReplacement(
   return { replacement, problems, warnings };
 }
 
-function wayBack(rollback: boolean | null, traits: Traits): Replacement['goesBack'] {
+function wayBack(rollback: boolean | null, traits: Traits): ReplacementPolicy['goesBack'] {
   if (traits.isOneshot || rollback === false) return 'never';
   if (rollback === true && traits.isService) return 'at-once';
   if (traits.ownsData) return 'never';

@@ -1,8 +1,8 @@
-import { readFileNeeds } from '../files/file-needs.ts';
-import type { FileNeeds } from '../files/file-needs.ts';
+import { readFileRequirements } from '../files/file-needs.ts';
+import type { FileRequirements } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
-import { laterQuadletType } from '../quadlet/podman-version.ts';
-import type { PodmanNeeds } from '../quadlet/podman-version.ts';
+import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
+import type { PodmanRequirements } from '../quadlet/podman-version.ts';
 import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
@@ -12,8 +12,8 @@ import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
-import type { Availability } from './availability.ts';
-import { checkOptions, portsDependOnInstance, readCheck } from './health-check.ts';
+import type { AvailabilityPolicy } from './availability.ts';
+import { healthCheckOptions, portsDependOnInstance, readHealthCheck } from './health-check.ts';
 import type { Check } from './health-check.ts';
 import { isPeer, readPeer } from './machine-of.ts';
 import { readMetadata } from './metadata.ts';
@@ -23,29 +23,30 @@ import { readOnPartition } from './on-partition.ts';
 import {
   fleetSection,
   fleetValues,
-  isMisspelt,
+  isMisspeltFleetSection,
   lastFleetValue,
   misplacedOptions,
   misspeltFleetSections,
-  readNames,
+  readUnitNames,
   singleFleetValue,
   unique,
 } from './option-values.ts';
 import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
 import { readReplacement, replacementOptions } from './replacement.ts';
-import type { Replacement } from './replacement.ts';
+import type { ReplacementPolicy } from './replacement.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
 import type { Reschedule } from './reschedule.ts';
 import { readResources, resourceOptions } from './resources.ts';
 import type { Resources } from './resources.ts';
-import { impliedCheck, readRouting, routingOptions } from './routing.ts';
-import type { Routing } from './routing.ts';
-import { endsWhenDone, isOneshot, readOnce } from './service-type.ts';
-import { readSticky } from './sticky.ts';
+import { checkImpliedByRoute, readRouting, routingOptions } from './routing.ts';
+import type { UnitRouting } from './routing.ts';
+import { endsWhenDone, isOneshot, readOnceOption } from './service-type.ts';
+import { readStickyOption } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
-export interface Requirements extends MetadataConditions, PodmanNeeds, FileNeeds, Routing {
+export interface Requirements
+  extends MetadataConditions, PodmanRequirements, FileRequirements, UnitRouting {
   /** `MachineID=`: a machine-id, or its first 8 digits. Null allows any machine. */
   readonly machineId: string | null;
   /**
@@ -68,10 +69,10 @@ export interface Requirements extends MetadataConditions, PodmanNeeds, FileNeeds
   /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
   readonly reschedule: Reschedule | null;
   readonly onPartition: OnPartition;
-  readonly availability: Availability;
+  readonly availability: AvailabilityPolicy;
   /** The health check. Without one, muster knows only whether the unit is active. */
   readonly check: Check | null;
-  readonly replacement: Replacement;
+  readonly replacement: ReplacementPolicy;
   readonly preferences: Preferences | null;
   /** Null if the unit reserves nothing. */
   readonly resources: Resources | null;
@@ -110,24 +111,27 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const isRouted = (routing.routes ?? routing.proxy) !== undefined;
   const availability = readAvailability(valueOf, hasNetworkName || isRouted);
   const machineId = machineIds[0] ?? null;
-  const fleetConflicts = readNames(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
-  const unitConflicts = readNames(file, name, 'Unit', ['Conflicts']);
+  const fleetConflicts = readUnitNames(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
+  const unitConflicts = readUnitNames(file, name, 'Unit', ['Conflicts']);
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
-  const laterType = needsQuadlet ? laterQuadletType(file) : undefined;
+  const laterType = needsQuadlet ? newestQuadletTypeUsed(file) : undefined;
   const machineOf = unique([
-    ...readNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
+    ...readUnitNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
     ...(needsQuadlet && !isFixed ? joinedUnits(file) : []),
   ]);
   const peers = machineOf.slice(0, maxNames).map(readPeer);
   const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
-  const { isSticky, ...sticky } = readSticky(valueOf('Sticky'), isGlobal);
-  const { isOnce, ...once } = readOnce(file, name, { isGlobal, reschedules: reschedule !== null });
+  const { isSticky, ...sticky } = readStickyOption(valueOf('Sticky'), isGlobal);
+  const { isOnce, ...once } = readOnceOption(file, name, {
+    isGlobal,
+    reschedules: reschedule !== null,
+  });
   const ports = resources.resources?.ports ?? [];
-  const implied = impliedCheck(routing);
-  const { check, ...checking } = readCheck({ file, name, ports, implied }, valueOf);
+  const implied = checkImpliedByRoute(routing);
+  const { check, ...checking } = readHealthCheck({ file, name, ports, implied }, valueOf);
   const isJob = name.endsWith('.service') && isOneshot(file);
   const { replacement, ...replacing } = readReplacement(valueOf, {
     hasCheck: check !== null,
@@ -151,7 +155,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...fleetConflicts,
       ...unitConflicts.filter((unit) => !isOfPeers(unit)).map(escapeGlob),
     ]),
-    replaces: readNames(file, name, fleetSection, ['Replaces']),
+    replaces: readUnitNames(file, name, fleetSection, ['Replaces']),
     isGlobal,
     isSticky,
     isOnce,
@@ -162,7 +166,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     replacement,
     preferences,
     resources: resources.resources,
-    ...(given.has('Tree') ? readFileNeeds(file) : {}),
+    ...(given.has('Tree') ? readFileRequirements(file) : {}),
     ...routing,
     needsQuadlet,
     ...(laterType === undefined ? {} : { laterQuadletType: laterType }),
@@ -223,7 +227,7 @@ const fleetOptions = [
   ...rescheduleOptions,
   'OnPartition',
   ...availabilityOptions,
-  ...checkOptions,
+  ...healthCheckOptions,
   ...replacementOptions,
   ...preferenceOptions,
   ...resourceOptions,
@@ -327,7 +331,7 @@ export function misspeltOptions(file: UnitFile): string[] {
     section === fleetSection
       ? !name.startsWith('X-') &&
         closestWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
-      : isMisspelt(section);
+      : isMisspeltFleetSection(section);
   return unknownFleetOptions({ options: file.options.filter(isTypo) });
 }
 
@@ -395,7 +399,7 @@ function dependencyWarnings(
   isOfPeers: (unit: string) => boolean,
 ): string[] {
   return ['Requires', 'BindsTo'].flatMap((option) => {
-    const loose = readNames(file, name, 'Unit', [option])
+    const loose = readUnitNames(file, name, 'Unit', [option])
       .filter((unit) => !isOfPeers(unit) && unit !== name)
       .filter((unit) => !hostUnits.test(unit) && reservedNameProblem(unit) === null);
     return firstFewSentences(

@@ -9,9 +9,9 @@ import {
   parsePermyriad,
 } from '../text/quantities.ts';
 import type { Amount } from '../text/quantities.ts';
-import { hasAutoPort, portWords } from '../unit-file/auto-port.ts';
+import { hasAutoPort, portsOptionWords } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
-import { isYes, lastOption, optionValues } from '../unit-file/parser.ts';
+import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { parseListenAddress, parsePorts } from './ports.ts';
@@ -42,7 +42,7 @@ export interface Resources {
   readonly starts: string | null;
 }
 
-interface ReadResources extends UnitFileFindings {
+interface ParsedResources extends UnitFileFindings {
   /** Null if the unit uses none of these resources. */
   readonly resources: Resources | null;
 }
@@ -89,7 +89,7 @@ const sections: ReadonlyMap<string, string> = new Map([
 const maxPorts = 256;
 
 /** Reads the resources of the unit `name` from `[X-Fleet]` and from its systemd limits. */
-export function readResources(file: UnitFile, name: string): ReadResources {
+export function readResources(file: UnitFile, name: string): ParsedResources {
   const given = new Set(file.options.map((option) => option.name));
   // A fast path: most units have none of these options.
   if (!relevant.some((option) => given.has(option))) return nothing;
@@ -114,7 +114,7 @@ export function readResources(file: UnitFile, name: string): ReadResources {
   return { resources: { needs: nonZero, allowedCpus, ports, ...auto, starts }, problems, warnings };
 }
 
-const nothing: ReadResources = { resources: null, problems: [], warnings: [] };
+const nothing: ParsedResources = { resources: null, problems: [], warnings: [] };
 
 const relevant: readonly string[] = [
   ...resourceOptions,
@@ -227,7 +227,7 @@ function readAllowedCpus(
 }
 
 function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[] {
-  const words = portWords(file)
+  const words = portsOptionWords(file)
     .filter((word) => word !== '' && word !== 'auto')
     .map((word) => expandSpecifiers(word, name))
     .filter((word) => !dependsOnInstance(word, name));
@@ -284,8 +284,9 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
   // Sockets bound to a device conflict only on that device, and muster does not know devices.
   if (socketSays('BindToDevice') !== null) return [];
   // Sockets in other network namespaces do not conflict.
-  if (isYes(socketSays('PrivateNetwork')) || socketSays('NetworkNamespacePath') !== null) return [];
-  const isShared = isYes(socketSays('ReusePort'));
+  if (isSystemdTrue(socketSays('PrivateNetwork')) || socketSays('NetworkNamespacePath') !== null)
+    return [];
+  const isShared = isSystemdTrue(socketSays('ReusePort'));
   const isIpv6Only = socketSays('BindIPv6Only') === 'ipv6-only';
   const protocol = socketSays('SocketProtocol');
   const claims = new Map<string, PortClaim>();

@@ -5,10 +5,10 @@ import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { portsDependOnInstance, portsOfPod } from './health-check.ts';
-import { isReachable } from './network-name.ts';
+import { isNonLoopbackPort } from './network-name.ts';
 import type { Resources } from './resources.ts';
 
-export interface RouteSource {
+export interface RoutedUnit {
   readonly file: UnitFile;
   readonly name: string;
   readonly resources: Resources | null;
@@ -26,7 +26,7 @@ const anyInstance = 'i0.i0';
  */
 export function readRouteLines(
   lines: readonly string[],
-  source: RouteSource,
+  source: RoutedUnit,
 ): { routes: Route[] | null; problems: string[] } {
   const { isTemplate } = parseUnitName(source.name);
   const seen = new Map<string, Route>();
@@ -57,7 +57,7 @@ function repetition(earlier: Route, route: Route): string {
 }
 
 /** Parses one route. On error, returns the problem as a phrase. */
-function readRoute(words: readonly string[], source: RouteSource): Route | string {
+function readRoute(words: readonly string[], source: RoutedUnit): Route | string {
   const { name } = source;
   const { isTemplate } = parseUnitName(name);
   const [written = '', portWord, ...rest] = words;
@@ -106,7 +106,7 @@ function pathProblem(path: string): string | null {
 }
 
 /** Finds the backend port of a route. If `word` is undefined, that is the unit's first port. */
-function readPort(word: string | undefined, source: RouteSource): number | string {
+function readPort(word: string | undefined, source: RoutedUnit): number | string {
   const { file, name, resources } = source;
   const isAuto = resources?.hasAutoPort === true;
   if (word === undefined && isAuto) return autoPort;
@@ -118,7 +118,7 @@ function readPort(word: string | undefined, source: RouteSource): number | strin
 }
 
 /** The unit must declare the port, since another unit could otherwise get its requests. */
-function namedPort(wanted: number | null, { file, name, resources }: RouteSource): number | string {
+function namedPort(wanted: number | null, { file, name, resources }: RoutedUnit): number | string {
   const ofPod = portsOfPod(file, name);
   const claims = [...(resources?.ports ?? []), ...(ofPod ?? [])].filter(
     ({ protocol }) => protocol === 'tcp',
@@ -130,7 +130,7 @@ function namedPort(wanted: number | null, { file, name, resources }: RouteSource
   if (ofPod !== null && (wanted === null || claim === undefined))
     return `needs the port that its pod publishes for it, as in Route=shop.example.com ${claims[0]?.port ?? 8080}`;
   if (claim !== undefined) {
-    if (matching.some(isReachable)) return claim.port;
+    if (matching.some(isNonLoopbackPort)) return claim.port;
     return `leads to ${claim.option}, which a proxy cannot reach: remove the address there, or name another port`;
   }
   const isContainer = quadletTypeIn(file) !== null;

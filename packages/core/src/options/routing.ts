@@ -3,14 +3,14 @@ import type { Route } from '../model/route.ts';
 import { hasHostNetwork } from '../quadlet/auto-port.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
-import { isYes, lastOption, optionValues } from '../unit-file/parser.ts';
+import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import { fleetSection, lastFleetLine } from './option-values.ts';
 import { readRouteLines } from './route-lines.ts';
-import type { RouteSource } from './route-lines.ts';
+import type { RoutedUnit } from './route-lines.ts';
 
 export const routingOptions = ['Route', 'Proxy', 'Certificates'] as const;
 
-export interface Routing {
+export interface UnitRouting {
   /** Absent without `Route=`. For a template, routes that depend on the instance are omitted. */
   readonly routes?: readonly Route[];
   /** Set for `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
@@ -23,9 +23,9 @@ const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 
 /** Reads the routing options. Invalid ones are ignored, as older versions accepted them. */
 export function readRouting(
-  source: RouteSource,
+  source: RoutedUnit,
   isGlobal: boolean,
-): UnitFileFindings & { routing: Routing } {
+): UnitFileFindings & { routing: UnitRouting } {
   const isAuto = source.resources?.hasAutoPort === true;
   const proxy = readProxy(source, isGlobal);
   const { routes, problems } = readRoutes(source);
@@ -40,13 +40,13 @@ export function readRouting(
 }
 
 /** Returns the value of `Check=` that a route implies. */
-export function impliedCheck({ routes }: Routing): string | undefined {
+export function checkImpliedByRoute({ routes }: UnitRouting): string | undefined {
   if (routes === undefined) return undefined;
   const port = routes[0]?.port ?? autoPort;
   return port === autoPort ? 'tcp' : `tcp:${port}`;
 }
 
-function readRoutes(source: RouteSource): ReturnType<typeof readRouteLines> {
+function readRoutes(source: RoutedUnit): ReturnType<typeof readRouteLines> {
   const lines = optionValues(source.file, fleetSection, 'Route');
   const [first] = lines;
   if (first === undefined) return { routes: null, problems: [] };
@@ -55,7 +55,7 @@ function readRoutes(source: RouteSource): ReturnType<typeof readRouteLines> {
   return { routes: null, problems: [`Route=${first} ${unfit}`] };
 }
 
-function routedTypeProblem(source: RouteSource): string | null {
+function routedTypeProblem(source: RoutedUnit): string | null {
   const { file, name } = source;
   if (lastFleetLine(file, 'Proxy') !== null)
     return 'cannot be in the unit with Proxy=: move it to the unit that answers the requests';
@@ -66,7 +66,7 @@ function routedTypeProblem(source: RouteSource): string | null {
   return typeProblem(source);
 }
 
-function typeProblem({ file, name }: RouteSource): string | null {
+function typeProblem({ file, name }: RoutedUnit): string | null {
   if (!name.endsWith('.service') || (quadletTypeIn(file) ?? 'container') !== 'container')
     return 'is only for a service or a container: remove it';
   // `isOneshot` would also be true for the excerpt of a kept unit, which has no command.
@@ -75,12 +75,12 @@ function typeProblem({ file, name }: RouteSource): string | null {
     : null;
 }
 
-function autoPortProblem(source: RouteSource): string | null {
+function autoPortProblem(source: RoutedUnit): string | null {
   const { file } = source;
   const type = quadletTypeIn(file);
   if (type === 'pod' || lastOption(file, 'Container', 'Pod') !== null)
     return 'does not work in a pod: publish a fixed port in the .pod file, as in PublishPort=8080:80';
-  if (isYes(lastOption(file, 'Service', 'PrivateNetwork')))
+  if (isSystemdTrue(lastOption(file, 'Service', 'PrivateNetwork')))
     return 'gives a port that nobody can reach with PrivateNetwork=yes: remove one of them';
   const isPublished = optionValues(file, 'Container', 'PublishPort').some((value) =>
     /^(?:0\.0\.0\.0:|\[::\]:)?\$\{PORT\}:[^:/\s]+(?:\/tcp)?$/.test(unquote(value)),
@@ -89,7 +89,7 @@ function autoPortProblem(source: RouteSource): string | null {
   return 'gives a port that the container does not publish to other machines: write PublishPort=${PORT}:80, with the braces';
 }
 
-function autoPortWarnings({ file }: RouteSource): string[] {
+function autoPortWarnings({ file }: RoutedUnit): string[] {
   return optionValues(file, 'Service', 'Environment')
     .filter((value) => /(?:^|\s)["']?PORT=/.test(value))
     .slice(0, 1)
@@ -97,7 +97,7 @@ function autoPortWarnings({ file }: RouteSource): string[] {
 }
 
 /** Parses `Proxy=` and `Certificates=`. On error, returns the problem as a sentence. */
-function readProxy(source: RouteSource, isGlobal: boolean): Routing['proxy'] | string {
+function readProxy(source: RoutedUnit, isGlobal: boolean): UnitRouting['proxy'] | string {
   const { file, name } = source;
   const kind = lastFleetLine(file, 'Proxy');
   const authority = lastFleetLine(file, 'Certificates');

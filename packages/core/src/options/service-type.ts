@@ -1,5 +1,5 @@
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
-import { isYes, lastOption, parseBoolean } from '../unit-file/parser.ts';
+import { isSystemdTrue, lastOption, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection } from './option-values.ts';
 
@@ -12,7 +12,7 @@ export function isOneshot(file: UnitFile): boolean {
 
 /** Returns whether the service stays active when its processes have ended. */
 export function remainsAfterExit(file: UnitFile): boolean {
-  return isYes(lastOption(file, 'Service', 'RemainAfterExit'));
+  return isSystemdTrue(lastOption(file, 'Service', 'RemainAfterExit'));
 }
 
 /**
@@ -23,26 +23,28 @@ export function remainsAfterExit(file: UnitFile): boolean {
 export function endsWhenDone(file: UnitFile): boolean {
   const isService = file.options.some(({ section }) => section === 'Service');
   if (!isService || !isOneshot(file)) return false;
-  return !remainsAfterExit(file) || isYes(lastOption(file, fleetSection, 'Once'));
+  return !remainsAfterExit(file) || isSystemdTrue(lastOption(file, fleetSection, 'Once'));
 }
 
 /** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
 export function mayEnd(file: UnitFile): boolean {
   return (
-    endsWhenDone(file) || parseBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false
+    endsWhenDone(file) ||
+    parseSystemdBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false
   );
 }
 
 /** Reads `Once=`. A misspelt value is refused, because taking it for "no" could repeat the job. */
-export function readOnce(
+export function readOnceOption(
   file: UnitFile,
   name: string,
   { isGlobal, reschedules }: { readonly isGlobal: boolean; readonly reschedules: boolean },
 ): { isOnce: boolean; problems: string[] } {
   const value = lastOption(file, fleetSection, 'Once');
   const refused = (problem: string) => ({ isOnce: false, problems: [problem] });
-  if (value === null || parseBoolean(value) === false) return { isOnce: false, problems: [] };
-  if (!isYes(value)) return refused(`Once=${value} is neither yes nor no`);
+  if (value === null || parseSystemdBoolean(value) === false)
+    return { isOnce: false, problems: [] };
+  if (!isSystemdTrue(value)) return refused(`Once=${value} is neither yes nor no`);
   if (!name.endsWith('.service') || !isOneshot(file))
     return refused('Once=yes is for a job that ends: it needs a service with Type=oneshot');
   if (isGlobal)

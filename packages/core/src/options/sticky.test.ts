@@ -1,7 +1,7 @@
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { parseRequirements } from './requirements.ts';
-import { localData } from './sticky.ts';
+import { localDataMounts } from './sticky.ts';
 
 test.each([
   ['', false, /^warning: the data of StateDirectory=db stay on the machine/],
@@ -58,7 +58,7 @@ test.each([
   ['[Service]\nExecStart=/usr/bin/docker run --rm -v /a:/a db', 'docker -v /a', '/a'],
   ['[Service]\nExecStart=sh -c "podman run -v a:/a db"', 'podman -v a', 'a'],
 ])('data stay on the machine with %j', (text, option, source) => {
-  expect(localData(parseUnitFile(text), 'db.service')).toEqual([{ option, source }]);
+  expect(localDataMounts(parseUnitFile(text), 'db.service')).toEqual([{ option, source }]);
   expect(warningsOf(text)).toEqual([expect.stringContaining(`the data of ${option} stay`)]);
   expect(warningsOf(`${text}\n[X-Fleet]\nSticky=no`)).toEqual([]);
 });

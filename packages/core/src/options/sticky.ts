@@ -1,24 +1,30 @@
-import { systemDirectories } from '../files/paths.ts';
+import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
-import { commandMounts, quadletMounts } from '../quadlet/mounts.ts';
+import { containerCommandMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
 import { some } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
-import { isYes, lastOption, optionValues, parseBoolean } from '../unit-file/parser.ts';
+import {
+  isSystemdTrue,
+  lastOption,
+  optionValues,
+  parseSystemdBoolean,
+} from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, templateOf } from '../unit-file/unit-name.ts';
 import { fleetSection } from './option-values.ts';
 
 /** Reads `Sticky=`. A misspelt value is refused, because taking it for "no" could lose data. */
-export function readSticky(
+export function readStickyOption(
   value: string | null,
   isGlobal: boolean,
 ): UnitFileFindings & { isSticky: boolean } {
-  const isValid = value === null || parseBoolean(value) !== null;
+  const isValid = value === null || parseSystemdBoolean(value) !== null;
   return {
-    isSticky: isYes(value) && !isGlobal,
+    isSticky: isSystemdTrue(value) && !isGlobal,
     problems: isValid ? [] : [`Sticky=${value} is neither yes nor no`],
-    warnings: isYes(value) && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
+    warnings:
+      isSystemdTrue(value) && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
   };
 }
 
@@ -35,11 +41,15 @@ const withoutData = [
  * Returns the directories and volumes in which a unit keeps data on its machine, as far as its file
  * tells. Equal paths and names of volumes are spelled alike.
  */
-export function localData(file: UnitFile, name: string): WritableMount[] {
+export function localDataMounts(file: UnitFile, name: string): WritableMount[] {
   const commands = ['ExecStartPre', 'ExecStart'].flatMap((option) =>
     optionValues(file, 'Service', option),
   );
-  return [...serviceDirectories(file), ...commands.flatMap(commandMounts), ...quadletMounts(file)]
+  return [
+    ...serviceDirectories(file),
+    ...commands.flatMap(containerCommandMounts),
+    ...quadletMounts(file),
+  ]
     .map(({ option, source }) => ({ option, source: normalised(source, name) }))
     .filter(({ source }) => !withoutData.some((pattern) => pattern.test(source)));
 }
@@ -59,7 +69,7 @@ function serviceDirectories(file: UnitFile): WritableMount[] {
 
 function normalised(source: string, name: string): string {
   const expanded = source.replace(/%./g, (each) => {
-    return systemDirectories[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);
+    return directorySpecifiers[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);
   });
   const parts = expanded.split('/').filter((part) => part !== '' && part !== '.');
   return `${expanded.startsWith('/') ? '/' : ''}${parts.join('/')}`;
@@ -69,14 +79,14 @@ function normalised(source: string, name: string): string {
  * Warns if a movable unit keeps local data and its file does not set `Sticky=`. Only the template
  * gets the warning, so that it is not repeated for each instance.
  */
-export function dataWarnings(
+export function localDataWarnings(
   file: UnitFile,
   name: string,
   { machineId, isGlobal }: { readonly machineId: string | null; readonly isGlobal: boolean },
 ): string[] {
   if (machineId !== null || isGlobal || templateOf(name) !== null) return [];
   if (lastOption(file, fleetSection, 'Sticky') !== null) return [];
-  const options = [...new Set(localData(file, name).map(({ option }) => option))];
+  const options = [...new Set(localDataMounts(file, name).map(({ option }) => option))];
   if (options.length === 0) return [];
   return [
     `the data of ${some(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,

@@ -8,13 +8,13 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
 import { excessPhrase, groupSizes, handoversOf, stepBudget } from './handovers.ts';
-import type { StepBudget } from './handovers.ts';
+import type { HandoverStepBudget } from './handovers.ts';
 import { heirsOf } from './renamed-units.ts';
 import type { RolloutScope } from './rollout-scope.ts';
-import { heirPreparation, presentProgress, unitProgress } from './unit-progress.ts';
+import { renamedUnitPreparation, presentProgress, unitProgress } from './unit-progress.ts';
 
 /** Which dropped units a rollout destroys before the new units are up. */
-interface EarlyEnds {
+interface EarlyDestroyPlan {
   /** The units to destroy now. */
   readonly going: ReadonlySet<string>;
   /** For each new unit that has no room yet, the reason why nothing is destroyed for it now. */
@@ -33,14 +33,14 @@ export function earlyEnds(
   revision: ProjectRevision,
   scope: RolloutScope,
   unproven: ReadonlySet<string>,
-): EarlyEnds {
+): EarlyDestroyPlan {
   const decision = new Decision(snapshot, revision, scope, unproven);
   for (const handover of handoversOf(revision)) decision.advance(handover);
   for (const unit of scope.toDestroy) decision.consider(unit);
   return decision;
 }
 
-class Decision implements EarlyEnds {
+class Decision implements EarlyDestroyPlan {
   readonly going = new Set<string>();
   readonly waiting = new Map<string, string>();
   readonly awaited = new Map<string, string>();
@@ -188,7 +188,10 @@ class Decision implements EarlyEnds {
       .flatMap((renamed) => snapshot.units.get(renamed) ?? [])
       .filter(({ desiredState }) => desiredState !== 'inactive');
     // The old unit keeps running until the renamed units have their images and credentials.
-    if (ready.length === 0 || ready.some((renamed) => heirPreparation(snapshot, renamed) !== null))
+    if (
+      ready.length === 0 ||
+      ready.some((renamed) => renamedUnitPreparation(snapshot, renamed) !== null)
+    )
       return;
     const step = { ends: [name], starts: ready.map((renamed) => renamed.name) };
     const budget = this.#budgetOf(step);
@@ -223,7 +226,7 @@ class Decision implements EarlyEnds {
     return [...this.going, ...ending].filter(isSibling).length < Math.max(1, allowed);
   }
 
-  #budgetOf(step: HandoverStep): StepBudget {
+  #budgetOf(step: HandoverStep): HandoverStepBudget {
     const wanted = { units: this.#revision.units, files: this.#snapshot.files };
     this.#sizeOf ??= groupSizes(this.#snapshot, wanted);
     return stepBudget(this.#snapshot, wanted, step, this.#sizeOf);
@@ -245,7 +248,10 @@ class Decision implements EarlyEnds {
 }
 
 /** Says why a step has to wait while these units are down, or null if it need not. */
-function budgetBlocker({ cost, allowed }: StepBudget, down: readonly string[]): string | null {
+function budgetBlocker(
+  { cost, allowed }: HandoverStepBudget,
+  down: readonly string[],
+): string | null {
   if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
   return `${down[0]} has to be up first (MaxUnavailable=)`;
 }

@@ -39,7 +39,7 @@ export function handoversOf({
 }
 
 /** The downtime that a handover step causes, and what `MaxUnavailable=` allows. */
-export interface StepBudget {
+export interface HandoverStepBudget {
   /** How many copies of one template or unit stop serving. */
   readonly cost: number;
   /** How many copies may be down. As in a rolling change, the new unit files decide that. */
@@ -52,7 +52,7 @@ export function stepBudget(
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
   { ends, starts }: HandoverStep,
   sizeOf: (unit: string) => number,
-): StepBudget {
+): HandoverStepBudget {
   const serving = (name: string): unknown[] =>
     [...(snapshot.states.get(name)?.values() ?? [])].filter(isServing);
   const groups = [...groupBy(ends, groupNameOf).values()];
@@ -90,7 +90,7 @@ export function groupSizes(
 /** Explains why a step exceeds `MaxUnavailable=` on its own, so waiting cannot help, or null. */
 export function excessPhrase(
   { ends, starts }: HandoverStep,
-  { cost, allowed }: StepBudget,
+  { cost, allowed }: HandoverStepBudget,
 ): string | null {
   if (cost <= allowed) return null;
   const what = cost === 1 ? ends[0] : `${cost} copies of ${groupNameOf(ends[0] ?? '')} at once`;

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision, RevisionContent } from '../model/project.ts';
 import type { DesiredState, Unit } from '../model/unit.ts';
-import { isOfHold } from '../recovery/restore.ts';
+import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
 /** A unit that a rollout still has to create or update in etcd. */
@@ -73,7 +73,7 @@ function isDestroyedAfter(
   { createRevision }: ProjectRevision,
 ): boolean {
   return [...(releases.get(name)?.values() ?? [])].some(
-    ({ modRevision }) => modRevision > createRevision && isOfHold(restore, modRevision),
+    ({ modRevision }) => modRevision > createRevision && wasWrittenDuringHold(restore, modRevision),
   );
 }
 

@@ -8,12 +8,12 @@ import { changeOf, failureOfFile, holdingFailure } from '../status/failed-change
 import { formatTimeSpan } from '../text/time-span.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
-import { lastCompleted } from './rollout-scope.ts';
+import { lastCompletedRevision } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
 
 /** Why a unit blocks the completion of a rollout, although it may have nothing left to do. */
-interface OwedRun {
+interface RolloutBlocker {
   /** A human-readable explanation of what the rollout waits for. */
   readonly reason: string;
   /** The run that has failed. Absent if none is known. */
@@ -31,7 +31,7 @@ interface Context {
   readonly written: readonly (readonly [string, ProjectUnit])[];
 }
 
-type Entry = readonly [unit: string, blocker: OwedRun];
+type Entry = readonly [unit: string, blocker: RolloutBlocker];
 
 /**
  * A rollout skips units that were stopped or destroyed by hand, or that no agent has. This finds
@@ -42,8 +42,8 @@ export function owedRuns(
   project: Project,
   revision: ProjectRevision,
   scope: RolloutScope,
-): ReadonlyMap<string, OwedRun> {
-  const lastDone = lastCompleted(project, revision);
+): ReadonlyMap<string, RolloutBlocker> {
+  const lastDone = lastCompletedRevision(project, revision);
   const known = snapshot.projectRevisions.get(project.name)?.get(lastDone)?.units ?? new Map();
   const unwritten = new Set(project.unwritten);
   const written = [...revision.units].filter(

@@ -9,7 +9,7 @@ import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnit, DueUnits } from './pending-writes.ts';
 import { predecessorsOf } from './renamed-units.ts';
-import { lastCompleted } from './rollout-scope.ts';
+import { lastCompletedRevision } from './rollout-scope.ts';
 
 interface Rollout extends DueUnits {
   readonly project: Project;
@@ -108,7 +108,9 @@ function hasToBeOrdered(
   { project, revision }: Rollout,
   unit: DueUnit,
 ): boolean {
-  const worked = projectRevisions.get(project.name)?.get(lastCompleted(project, revision))?.units;
+  const worked = projectRevisions
+    .get(project.name)
+    ?.get(lastCompletedRevision(project, revision))?.units;
   const before = worked?.get(unit.name) ?? worked?.get(templateOf(unit.name) ?? '');
   if (unit.current?.desiredState !== unit.desiredState) return true;
   return unit.current.hash !== unit.hash && before?.hash !== unit.hash;
@@ -119,7 +121,7 @@ function factsByName(
   snapshot: ClusterSnapshot,
   { project, revision, due, unproven }: Rollout,
 ): Map<string, UnitFacts> {
-  const lastDone = lastCompleted(project, revision);
+  const lastDone = lastCompletedRevision(project, revision);
   const listed = [...revision.units]
     .filter(([, { since }]) => since > lastDone)
     .map(([name, { hash }]) => ({ name, hash }));

@@ -19,7 +19,7 @@ export function rolloutScope(
   project: Project,
   revision: ProjectRevision,
 ): RolloutScope {
-  const lastDone = lastCompleted(project, revision);
+  const lastDone = lastCompletedRevision(project, revision);
   const changed: Unit[] = [];
   const toDestroy: Unit[] = [];
   for (const unit of units.values()) {
@@ -38,6 +38,6 @@ export function rolloutScope(
 }
 
 /** Returns the number of the last completed revision before this one, or 0 if there is none. */
-export function lastCompleted({ done }: Project, revision: ProjectRevision): number {
+export function lastCompletedRevision({ done }: Project, revision: ProjectRevision): number {
   return done.findLast((number) => number < revision.number) ?? 0;
 }

@@ -48,7 +48,7 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
 export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
   if (predecessorsOf(snapshot, unit.name).length > 0)
-    return heirPreparation(snapshot, unit) ?? progress('unplaced', []);
+    return renamedUnitPreparation(snapshot, unit) ?? progress('unplaced', []);
   const stored = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   const copies = stored.filter(({ machine }) => hasAgent(snapshot, machine));
   if (copies.length === 0) {
@@ -74,7 +74,7 @@ export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProg
 }
 
 /** Returns how far a renamed unit's files, images and credentials are fetched. Null if done. */
-export function heirPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
+export function renamedUnitPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
   const home = snapshot.homes.get(unit.name)?.machine ?? '';
   const copy = snapshot.assignments.get(unit.name)?.get(home);
   if (copy === undefined || !hasAgent(snapshot, home)) return progress('unplaced', []);

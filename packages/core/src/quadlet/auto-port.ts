@@ -21,7 +21,7 @@ export function hasHostNetwork(file: UnitFile): boolean {
  * Rewrites a container's `PublishPort=${PORT}:…` as `PodmanArgs=`, because older versions of
  * podman's generator accept only digits in `PublishPort=`.
  */
-export function withAutoPort(file: UnitFile): readonly UnitOption[] {
+export function rewriteAutoPortPublish(file: UnitFile): readonly UnitOption[] {
   if (!hasAutoPort(file)) return file.options;
   const published = optionValues(file, 'Container', 'PublishPort')
     .filter(publishesAutoPort)

@@ -1,8 +1,13 @@
 import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { withAutoPort } from './auto-port.ts';
+import { rewriteAutoPortPublish } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
-import { followNames, lastUnquoted, quadletTypeIn, splitFiles } from './stored-text.ts';
+import {
+  followQuadletReferences,
+  lastOptionUnquoted,
+  quadletTypeIn,
+  splitFiles,
+} from './stored-text.ts';
 
 /** Returns the possible paths of podman's generator. As in systemd, the first existing one wins. */
 export function generatorPaths(manager: 'system' | 'user'): string[] {
@@ -17,9 +22,9 @@ export function generatorInput(file: UnitFile, unit: string): Map<string, string
   const ownName = type === null ? null : quadletFileName(unit, type);
   if (ownName === null) return new Map();
   const { own, embedded } = splitFiles(file);
-  const files = followNames(own, (name) => embedded.get(name));
+  const files = followQuadletReferences(own, (name) => embedded.get(name));
   files.set(ownName, {
-    options: [...withAutoPort(own), ...addedOptions(own), ...instanceName(own, unit)],
+    options: [...rewriteAutoPortPublish(own), ...addedOptions(own), ...instanceName(own, unit)],
   });
   return new Map(
     [...files].flatMap(([name, each]) =>
@@ -41,7 +46,7 @@ function instanceName(file: UnitFile, unit: string): UnitOption[] {
 
 function addedOptions(file: UnitFile): UnitOption[] {
   const type = quadletTypeIn(file);
-  if (type === 'container' && lastUnquoted(file, 'X-Fleet', 'OnPartition') === 'stop') {
+  if (type === 'container' && lastOptionUnquoted(file, 'X-Fleet', 'OnPartition') === 'stop') {
     return [{ section: 'Container', name: 'PodmanArgs', value: '--env=MUSTER_EPOCH' }];
   }
   const hasExitPolicy =

@@ -1,7 +1,13 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
-import { followNames, isPodmanTrue, quadletTypeIn, splitFiles, unquote } from './stored-text.ts';
+import {
+  followQuadletReferences,
+  isPodmanTrue,
+  quadletTypeIn,
+  splitFiles,
+  unquote,
+} from './stored-text.ts';
 
 /** An image that has to be on the machine before a unit starts. */
 export interface NeededImage {
@@ -49,7 +55,7 @@ export function neededImages(
   const { own, embedded } = splitFiles(file);
   const ownImage = readImage(own, expand);
   // An embedded pod or container is a unit of its own, which pulls its own images.
-  const named = followNames(own, (name) =>
+  const named = followQuadletReferences(own, (name) =>
     /\.(?:image|volume)$/.test(name) ? embedded.get(name) : undefined,
   );
   const images = named.has(ownImage.source) ? [] : [ownImage];

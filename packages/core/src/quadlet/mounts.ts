@@ -1,7 +1,7 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { splitArguments } from './images.ts';
-import { isPodmanTrue, lastUnquoted, splitFiles, unquote } from './stored-text.ts';
+import { isPodmanTrue, lastOptionUnquoted, splitFiles, unquote } from './stored-text.ts';
 
 /** A host path or volume that a container writes to, and that outlasts the container. */
 export interface WritableMount {
@@ -38,7 +38,7 @@ export function quadletMounts(file: UnitFile): WritableMount[] {
 }
 
 /** Returns the writable mounts of a command line that runs docker or podman itself. */
-export function commandMounts(command: string): WritableMount[] {
+export function containerCommandMounts(command: string): WritableMount[] {
   const start = /\b(docker|podman)\s(?:[^;&|]{0,200}?\s)?(?:run|create)\s/.exec(command);
   if (start === null) return [];
   return argumentMounts(splitArguments(command.slice(start.index)), `${start[1]} `);
@@ -83,7 +83,7 @@ function typedMount(prefix: string, value: string): WritableMount[] {
 }
 
 function rootMount(file: UnitFile): WritableMount[] {
-  const [source = '', ...options] = lastUnquoted(file, 'Container', 'Rootfs').split(':');
+  const [source = '', ...options] = lastOptionUnquoted(file, 'Container', 'Rootfs').split(':');
   const isReadOnly = isPodmanTrue(lastOption(file, 'Container', 'ReadOnly'));
   if (source === '' || isReadOnly || options.includes('O')) return [];
   return [{ option: `Rootfs=${source}`, source }];
@@ -91,7 +91,7 @@ function rootMount(file: UnitFile): WritableMount[] {
 
 /** Returns the path or volume name of a `.volume` file. Null unless it is local and writable. */
 function volumeSource(name: string, volume: UnitFile): string | null {
-  const last = (option: string): string => lastUnquoted(volume, 'Volume', option);
+  const last = (option: string): string => lastOptionUnquoted(volume, 'Volume', option);
   if (notLocal.test(last('Type')) || last('Device') === 'tmpfs') return null;
   if (last('Options').split(',').includes('ro')) return null;
   // A block device falls back to the volume name, since /dev paths are dropped as system paths.

@@ -1,5 +1,5 @@
 import type { UnitFile } from '../unit-file/parser.ts';
-import { followNames, quadletTypeIn, splitFiles } from './stored-text.ts';
+import { followQuadletReferences, quadletTypeIn, splitFiles } from './stored-text.ts';
 
 export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
 
@@ -12,7 +12,7 @@ const laterTypes = [
 type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
 /** The requirements that a unit places on its machine's podman. */
-export interface PodmanNeeds {
+export interface PodmanRequirements {
   /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
   readonly needsQuadlet: boolean;
   /** The newest Quadlet file type that the unit uses. Absent if all versions support its types. */
@@ -20,9 +20,9 @@ export interface PodmanNeeds {
 }
 
 /** Returns the newest type among a Quadlet file and the files that it names. */
-export function laterQuadletType(file: UnitFile): LaterQuadletType | undefined {
+export function newestQuadletTypeUsed(file: UnitFile): LaterQuadletType | undefined {
   const { own, embedded } = splitFiles(file);
-  const names = [...followNames(own, (name) => embedded.get(name)).keys()];
+  const names = [...followQuadletReferences(own, (name) => embedded.get(name)).keys()];
   return laterTypes.find(
     ({ type }) => quadletTypeIn(file) === type || names.some((name) => name.endsWith(`.${type}`)),
   )?.type;
@@ -32,7 +32,10 @@ export function laterQuadletType(file: UnitFile): LaterQuadletType | undefined {
  * Explains why a machine's podman cannot run the unit. Null if it can, or may be able to.
  * @param podman - the machine's podman version, or undefined if it has no Quadlet
  */
-export function podmanMismatch(needs: PodmanNeeds, podman: string | undefined): string | null {
+export function podmanMismatch(
+  needs: PodmanRequirements,
+  podman: string | undefined,
+): string | null {
   if (!needs.needsQuadlet) return null;
   if (podman === undefined) return noQuadlet;
   const first = laterTypes.find(({ type }) => type === needs.laterQuadletType);

@@ -21,7 +21,7 @@ export function mayBeQuadlet(text: string): boolean {
 }
 
 /** Returns the types whose sections the file has. A valid file has one at most. */
-export function declaredTypes({ options }: UnitFile): QuadletUnitType[] {
+export function declaredQuadletTypes({ options }: UnitFile): QuadletUnitType[] {
   return quadletUnitTypes.filter((type) =>
     options.some(({ section }) => section === quadletSections[type]),
   );
@@ -32,7 +32,7 @@ export function declaredTypes({ options }: UnitFile): QuadletUnitType[] {
  * section and its own `ExecStart=`, which older versions accepted, counts as ordinary.
  */
 export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
-  const [type] = declaredTypes(file);
+  const [type] = declaredQuadletTypes(file);
   return type === undefined || lastOption(file, 'Service', 'ExecStart') !== null ? null : type;
 }
 
@@ -51,7 +51,7 @@ export function mountSources(file: UnitFile): string[] {
 }
 
 /** Returns the Quadlet files that this file references directly, including unsupported types. */
-export function namedFiles(file: UnitFile): string[] {
+export function referencedQuadletFiles(file: UnitFile): string[] {
   const names = [
     ...valuesOf(file, 'Image')
       .slice(-1)
@@ -75,7 +75,7 @@ function valuesOf(file: UnitFile, option: string): string[] {
 }
 
 /** Returns the last value of an option without its quotes, or '' if the file does not have it. */
-export function lastUnquoted(file: UnitFile, section: string, option: string): string {
+export function lastOptionUnquoted(file: UnitFile, section: string, option: string): string {
   return unquote(lastOption(file, section, option) ?? '');
 }
 
@@ -90,7 +90,7 @@ export function unquote(value: string): string {
 
 /** Returns the units whose pod or network the container joins. */
 export function joinedUnits(file: UnitFile): string[] {
-  return namedFiles(file)
+  return referencedQuadletFiles(file)
     .filter((name) => quadletTypeOf(name) !== 'image')
     .flatMap((name) => quadletUnitName(name) ?? []);
 }
@@ -116,16 +116,16 @@ export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<strin
  * Follows the references to other Quadlet files transitively.
  * @returns each name once, with the result of `read`
  */
-export function followNames<T extends UnitFile>(
+export function followQuadletReferences<T extends UnitFile>(
   file: UnitFile,
   read: (name: string) => T | undefined,
 ): Map<string, T | undefined> {
   const found = new Map<string, T | undefined>();
-  const names = new Set(namedFiles(file));
+  const names = new Set(referencedQuadletFiles(file));
   for (const name of names) {
     const named = unsupportedQuadlet(name) === null ? read(name) : undefined;
     found.set(name, named);
-    for (const next of named === undefined ? [] : namedFiles(named)) names.add(next);
+    for (const next of named === undefined ? [] : referencedQuadletFiles(named)) names.add(next);
   }
   return found;
 }
@@ -139,11 +139,12 @@ export function embeddedOptions<T extends UnitOption>(
   read: (name: string) => { readonly options: readonly T[] } | undefined,
 ): T[] {
   const { embedded } = splitFiles(file);
-  return [...followNames(file, (name) => (embedded.has(name) ? undefined : read(name)))].flatMap(
-    ([name, named]) =>
-      (named?.options ?? [])
-        .filter(isEmbedded)
-        .map((option) => ({ ...option, section: `${embeddedPrefix}${name} ${option.section}` })),
+  return [
+    ...followQuadletReferences(file, (name) => (embedded.has(name) ? undefined : read(name))),
+  ].flatMap(([name, named]) =>
+    (named?.options ?? [])
+      .filter(isEmbedded)
+      .map((option) => ({ ...option, section: `${embeddedPrefix}${name} ${option.section}` })),
   );
 }
 

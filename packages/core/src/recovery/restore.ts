@@ -55,7 +55,7 @@ export function isHeld(restore: Restore | null): boolean {
 }
 
 /** Whether the write with this etcd revision was made during the hold after the restore. */
-export function isOfHold(restore: Restore | null, revision: number): boolean {
+export function wasWrittenDuringHold(restore: Restore | null, revision: number): boolean {
   if (restore === null || revision <= restore.firstRevision) return false;
   return isHeld(restore) || revision < restore.modRevision;
 }

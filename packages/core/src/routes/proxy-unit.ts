@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Unit } from '../model/unit.ts';
-import type { Routing } from '../options/routing.ts';
+import type { UnitRouting } from '../options/routing.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 
 export interface ProxyUnit {
@@ -39,7 +39,7 @@ export function findProxy(
  * @param haproxy - the machine's HAProxy version, or undefined if it has none
  */
 export function haproxyMismatch(
-  { proxy }: Pick<Routing, 'proxy'>,
+  { proxy }: Pick<UnitRouting, 'proxy'>,
   haproxy: string | undefined,
 ): string | null {
   if (proxy === undefined) return null;

@@ -1,31 +1,46 @@
 import { knowsFeature } from '../model/feature-versions.ts';
 import { isHeld } from '../recovery/restore.ts';
 import { some } from '../text/first-few.ts';
-import { failedChanges } from './change-causes.ts';
-import { fewCopiesOfFiles, lostFiles } from './file-causes.ts';
-import type { Evidence, Finder, Finding } from './finding.ts';
-import { absentMachines, skewedClocks, stoppedUpdates, unwritableDisks } from './machine-causes.ts';
-import { heldRestore, keptUnits, strayMachines, twoClusters } from './restore-causes.ts';
+import { findFailedChanges } from './change-causes.ts';
+import { findUnderReplicatedTrees, findLostTrees } from './file-causes.ts';
+import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
-  expiredRouteCertificates,
-  expiringRouteCertificates,
-  missingCertificates,
-  noProxy,
-  proxyProblems,
-  refusedCredentials,
-  unattendedProxies,
-  unreachableCopies,
+  findAbsentMachines,
+  findSkewedClocks,
+  findStoppedUpdates,
+  findUnwritableDisks,
+} from './machine-causes.ts';
+import {
+  findPendingRestore,
+  findKeptUnits,
+  findStrayMachines,
+  findDuplicateCluster,
+} from './restore-causes.ts';
+import {
+  findExpiredRouteCertificates,
+  findExpiringRouteCertificates,
+  findMissingRouteCertificates,
+  findMissingProxy,
+  findProxyProblems,
+  findRefusedProxyCredentials,
+  findProxiesWithoutMusterd,
+  findUnreachableCopies,
 } from './route-causes.ts';
 import {
-  downServers,
-  expiringCertificates,
-  failingBackups,
-  fullDatabases,
-  lostAddresses,
-  lowDisks,
-  waitingMaintenance,
+  findDownServers,
+  findExpiringServerCertificates,
+  findFailingBackups,
+  findFullDatabases,
+  findLostServerAddresses,
+  findLowDisks,
+  findStuckEtcdMaintenance,
 } from './server-causes.ts';
-import { copiesThat, failedJobs, skippedAfterBeingUp, unitsWithoutMachine } from './unit-causes.ts';
+import {
+  finderForCondition,
+  findFailedTimerJobs,
+  findCopiesSkippedAfterBeingUp,
+  findUnplacedUnits,
+} from './unit-causes.ts';
 
 export const compactionRemedy =
   "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";
@@ -43,9 +58,9 @@ const finders = {
             since,
           },
         ],
-  'two-clusters': twoClusters,
-  'server-down': downServers,
-  'server-address': lostAddresses,
+  'two-clusters': findDuplicateCluster,
+  'server-down': findDownServers,
+  'server-address': findLostServerAddresses,
   'no-leader': ({ snapshot: { leader } }) =>
     leader === null
       ? [{ title: 'There is no leader', why: 'Units run on, but none is placed or moved.' }]
@@ -56,7 +71,7 @@ const finders = {
     const remedy = `Upgrade muster on ${leader.machine}, or stop its musterd.`;
     return [{ title: 'The leader ignores limits', why, remedy, machines: [leader.machine] }];
   },
-  'restore-held': heldRestore,
+  'restore-held': findPendingRestore,
   'brake-on': ({ snapshot: { brake }, absent }) => {
     if (brake?.isOn !== true) return [];
     const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
@@ -74,42 +89,48 @@ const finders = {
     const why = 'It keeps all old revisions, and grows until it is full.';
     return [{ title: 'etcd refuses to be compacted', why, remedy: compactionRemedy }];
   },
-  'database-full': fullDatabases,
-  'disk-low': lowDisks,
-  'certificate-expiring': expiringCertificates,
-  'backup-failing': failingBackups,
+  'database-full': findFullDatabases,
+  'disk-low': findLowDisks,
+  'certificate-expiring': findExpiringServerCertificates,
+  'backup-failing': findFailingBackups,
   'notify-failing': ({ snapshot: { notified } }) => {
     if (notified?.failure === undefined) return [];
     const remedy = 'The leader tries again. Check the receiver: musterctl notify test';
     return [{ title: 'Notifications are not delivered', ...notified.failure, remedy }];
   },
-  'maintenance-waits': waitingMaintenance,
-  'update-stopped': stoppedUpdates,
-  'machine-stray': strayMachines,
-  'machine-absent': absentMachines,
-  'disk-unwritable': unwritableDisks,
-  'clock-skew': skewedClocks,
-  'files-lost': lostFiles,
-  'files-few-copies': fewCopiesOfFiles,
-  'proxy-down': noProxy,
-  'proxy-unattended': unattendedProxies,
-  'proxy-problem': proxyProblems,
-  'proxy-cannot-connect': unreachableCopies,
-  'proxy-refuses': refusedCredentials,
-  'route-certificate-missing': missingCertificates,
-  'route-certificate-expired': expiredRouteCertificates,
-  'route-certificate-expiring': expiringRouteCertificates,
-  'units-kept': keptUnits,
-  'unit-failed': copiesThat('failed', ['has failed', 'have failed']),
-  'unit-refused': copiesThat('failed', ['has failed', 'have failed'], { isRefused: true }),
-  'unit-flapping': copiesThat('flapping', ['is flapping', 'are flapping']),
-  'unit-unhealthy': copiesThat('unhealthy', ['is unhealthy', 'are unhealthy']),
-  'unit-restarting': copiesThat('restarting', ['waits for a restart', 'wait for a restart']),
-  'unit-ended': copiesThat('ended', ['has ended', 'have ended']),
-  'unit-unknown': copiesThat('unknown', ['has an unknown result', 'have an unknown result']),
-  'unit-skipped': skippedAfterBeingUp,
-  'job-failed': failedJobs,
-  'unit-pending': unitsWithoutMachine,
+  'maintenance-waits': findStuckEtcdMaintenance,
+  'update-stopped': findStoppedUpdates,
+  'machine-stray': findStrayMachines,
+  'machine-absent': findAbsentMachines,
+  'disk-unwritable': findUnwritableDisks,
+  'clock-skew': findSkewedClocks,
+  'files-lost': findLostTrees,
+  'files-few-copies': findUnderReplicatedTrees,
+  'proxy-down': findMissingProxy,
+  'proxy-unattended': findProxiesWithoutMusterd,
+  'proxy-problem': findProxyProblems,
+  'proxy-cannot-connect': findUnreachableCopies,
+  'proxy-refuses': findRefusedProxyCredentials,
+  'route-certificate-missing': findMissingRouteCertificates,
+  'route-certificate-expired': findExpiredRouteCertificates,
+  'route-certificate-expiring': findExpiringRouteCertificates,
+  'units-kept': findKeptUnits,
+  'unit-failed': finderForCondition('failed', ['has failed', 'have failed']),
+  'unit-refused': finderForCondition('failed', ['has failed', 'have failed'], { isRefused: true }),
+  'unit-flapping': finderForCondition('flapping', ['is flapping', 'are flapping']),
+  'unit-unhealthy': finderForCondition('unhealthy', ['is unhealthy', 'are unhealthy']),
+  'unit-restarting': finderForCondition('restarting', [
+    'waits for a restart',
+    'wait for a restart',
+  ]),
+  'unit-ended': finderForCondition('ended', ['has ended', 'have ended']),
+  'unit-unknown': finderForCondition('unknown', [
+    'has an unknown result',
+    'have an unknown result',
+  ]),
+  'unit-skipped': findCopiesSkippedAfterBeingUp,
+  'job-failed': findFailedTimerJobs,
+  'unit-pending': findUnplacedUnits,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>
     [...credentials.values()].flatMap(({ name, rollback, origin }) => {
       if (rollback === undefined) return [];
@@ -138,7 +159,7 @@ const finders = {
       since,
       causedBy: stuckAt?.unit ?? null,
     })),
-  'change-failed': failedChanges,
+  'change-failed': findFailedChanges,
   'rolling-change-stuck': ({ snapshot: { changes }, stuckRollingChanges }) =>
     stuckRollingChanges
       .filter(({ group }) => (changes.get(group)?.failures.length ?? 0) === 0)
@@ -148,7 +169,7 @@ const finders = {
         why: why ?? '',
         causedBy: stuckAt?.unit ?? null,
       })),
-} satisfies Record<string, Finder>;
+} satisfies Record<string, CauseFinder>;
 
 export const causeCodes: readonly string[] = Object.keys(finders);
 
@@ -171,15 +192,15 @@ const hiddenInHold: ReadonlySet<string> = new Set<keyof typeof finders>([
 ]);
 
 /** A finding with its code, and a key that no other cause has. */
-interface Cause extends Omit<Finding, 'subject' | 'causedBy'> {
+interface Cause extends Omit<CauseFinding, 'subject' | 'causedBy'> {
   readonly code: string;
   readonly key: string;
 }
 
 /** Lists the current problems of the cluster, its machines, its units and its rollouts. */
-export function causesOf(evidence: Evidence): Cause[] {
+export function causesOf(evidence: CauseEvidence): Cause[] {
   const causes: Cause[] = [];
-  for (const [code, find] of Object.entries<Finder>(finders)) {
+  for (const [code, find] of Object.entries<CauseFinder>(finders)) {
     if (isHeld(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
     for (const { subject = '', causedBy, ...found } of find(evidence)) {
       const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
@@ -192,7 +213,7 @@ export function causesOf(evidence: Evidence): Cause[] {
 }
 
 /** Merges a consequence into its cause, such as a stuck rollout into the unit that has failed. */
-function withConsequence(cause: Cause, { title, remedy, project }: Finding): Cause {
+function withConsequence(cause: Cause, { title, remedy, project }: CauseFinding): Cause {
   return {
     ...cause,
     why: `${cause.why}\n${title}.`,

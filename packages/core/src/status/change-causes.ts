@@ -3,7 +3,7 @@ import type { Change, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
 import { some } from '../text/first-few.ts';
 import { failureAmong } from './failed-change.ts';
-import type { Finder } from './finding.ts';
+import type { CauseFinder } from './finding.ts';
 
 export function changeFailurePhrase({ unit, machine, reason }: ChangeFailure): string {
   return `${unit} failed on ${machine}: ${reason}`;
@@ -37,7 +37,7 @@ export function heldBackNote(
 }
 
 /** Finds failed rolling changes, except those that are already reported as a stuck rollout. */
-export const failedChanges: Finder = ({ snapshot: { changes, units }, stuckRollouts }) =>
+export const findFailedChanges: CauseFinder = ({ snapshot: { changes, units }, stuckRollouts }) =>
   [...changes.values()].flatMap(({ name, failures }) =>
     failures.flatMap((failure) => {
       const { id, unit, machine, rolledBack } = failure;

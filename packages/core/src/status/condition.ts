@@ -1,6 +1,6 @@
 import type { Assignment } from '../model/assignment.ts';
 import type { CheckState } from '../model/check-state.ts';
-import { execFailed } from '../model/exit-status.ts';
+import { execFailedExitStatus } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { activityOf, isActive } from './activity.ts';
 import type { SystemdState } from './activity.ts';
@@ -39,7 +39,7 @@ export const conditions = [
 export type Condition = (typeof conditions)[number];
 
 /** The fields that states in etcd, in the API and in events have in common. */
-export interface ReportedState
+export interface ReportedUnitState
   extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
   readonly exit?: UnitState['exit'] | null;
   readonly flapping?: number | null;
@@ -61,7 +61,7 @@ const skipResults: readonly string[] = ['skipped', 'condition', 'exec-condition'
  * @param facts - is read only if the unit has ended successfully
  */
 export function conditionOf(
-  state: ReportedState,
+  state: ReportedUnitState,
   desiredState: Assignment['desiredState'] | null,
   facts?: Ending,
 ): Condition {
@@ -76,7 +76,7 @@ export function conditionOf(
       return 'starting';
     case 'restarting':
       // With a long `RestartSec=` such a unit neither flaps nor reaches its start limit.
-      return state.exit?.status === execFailed ? 'failed' : 'restarting';
+      return state.exit?.status === execFailedExitStatus ? 'failed' : 'restarting';
     case 'stopping':
       return 'changing';
     case 'stopped':
@@ -94,7 +94,7 @@ export function conditionOf(
  * this also holds for one that flaps, or runs on after a refused change.
  */
 export function isServing(
-  state: (SystemdState & Pick<ReportedState, 'check'>) | null | undefined,
+  state: (SystemdState & Pick<ReportedUnitState, 'check'>) | null | undefined,
 ): boolean {
   const check = state?.check;
   return (
@@ -113,7 +113,7 @@ export function isWrong(condition: Condition): boolean {
 }
 
 /** Returns why muster or systemd refuses the unit on this machine, or null if neither does. */
-export function refusalOf({ problem, loadState }: ReportedState): string | null {
+export function refusalOf({ problem, loadState }: ReportedUnitState): string | null {
   if (problem !== null) return problem;
   const isBad = loadState === 'error' || loadState === 'bad-setting' || loadState === 'masked';
   return isBad ? `systemd says of its file: ${loadState}` : null;
@@ -142,7 +142,7 @@ const outcomes: Readonly<Record<Condition, Outcome>> = {
  * @param state - has to answer the assignment
  */
 export function outcomeOf(
-  state: ReportedState,
+  state: ReportedUnitState,
   { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
   facts?: Ending,
 ): Outcome {

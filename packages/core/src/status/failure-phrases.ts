@@ -5,7 +5,7 @@ import type { UnitState } from '../model/unit-state.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { activityOf, isActive } from './activity.ts';
 import { conditionOf, isWrong, refusalOf } from './condition.ts';
-import type { Condition, ReportedState } from './condition.ts';
+import type { Condition, ReportedUnitState } from './condition.ts';
 
 /** How often `Reschedule=` has tried another machine, and whether it has given up. */
 interface Attempts {
@@ -102,19 +102,23 @@ export function failedChangePhrase(state: UnitState, startMs?: number): string {
 }
 
 /** A unit state with its derived condition and failure text, as the API sends it. */
-export interface JudgedState extends ReportedState {
+export interface StateWithCondition extends ReportedUnitState {
   readonly condition: Condition;
   readonly failure: string | null;
 }
 
 /** Like `isWrong`, but also true while systemd waits to restart a copy that has failed. */
-export function needsAttention({ condition, result, exit }: Omit<JudgedState, 'failure'>): boolean {
+export function needsAttention({
+  condition,
+  result,
+  exit,
+}: Omit<StateWithCondition, 'failure'>): boolean {
   if (condition !== 'restarting') return isWrong(condition);
   return exit != null || (result !== null && result !== 'success');
 }
 
 /** Returns the `failure` of a state, followed by its meaning in words. Null if there is none. */
-export function explainedFailure(state: JudgedState): string | null {
+export function explainedFailure(state: StateWithCondition): string | null {
   const { condition, failure, result, exit } = state;
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
   if (condition === 'unknown')

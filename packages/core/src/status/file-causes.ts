@@ -5,7 +5,7 @@ import { some } from '../text/first-few.ts';
 import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
-import type { Evidence, Finder } from './finding.ts';
+import type { CauseEvidence, CauseFinder } from './finding.ts';
 
 /** The grace period in which a newly registered machine announces its trees. */
 const announcingMs = 10_000;
@@ -26,7 +26,7 @@ interface UsedTree {
   since: number;
 }
 
-export const lostFiles: Finder = (evidence) => {
+export const findLostTrees: CauseFinder = (evidence) => {
   const { keepers } = evidence.snapshot;
   if (keepers?.machines.some((id) => mayHaveMore(evidence, id))) return [];
   const lost = usedTrees(evidence.snapshot).filter((tree) => !hasCopy(evidence, tree));
@@ -49,7 +49,7 @@ export const lostFiles: Finder = (evidence) => {
 };
 
 /** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
-export const fewCopiesOfFiles: Finder = (evidence) => {
+export const findUnderReplicatedTrees: CauseFinder = (evidence) => {
   const { keepers, treeCopies, trees, machines } = evidence.snapshot;
   const used = usedTrees(evidence.snapshot).filter((tree) => hasCopy(evidence, tree));
   const lacks = (keepers?.machines ?? []).flatMap((id) => {
@@ -96,13 +96,13 @@ function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; rem
 }
 
 /** Whether a machine may have unannounced trees, as it is rebooting or has just registered. */
-function mayHaveMore(evidence: Evidence, id: string): boolean {
+function mayHaveMore(evidence: CauseEvidence, id: string): boolean {
   const task = evidence.snapshot.maintenance.get(id)?.task;
   if (task?.type === 'reboot' && task.state === 'rebooting') return task.problem === undefined;
   return isRecent(evidence, evidence.snapshot.machines.get(id)?.at, announcingMs);
 }
 
-function hasCopy({ snapshot }: Evidence, { digest }: UsedTree): boolean {
+function hasCopy({ snapshot }: CauseEvidence, { digest }: UsedTree): boolean {
   for (const copies of snapshot.treeCopies.values()) if (copies.has(digest)) return true;
   return false;
 }

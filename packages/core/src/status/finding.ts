@@ -2,19 +2,20 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { ServerSurvey } from '../recovery/servers.ts';
-import type { JudgedState } from './failure-phrases.ts';
+import type { StateWithCondition } from './failure-phrases.ts';
 
-export type Copy = JudgedState & Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
+export type CopyState = StateWithCondition &
+  Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
 /** Everything that is known about the cluster, as the input of the cause finders. */
-export interface Evidence {
+export interface CauseEvidence {
   readonly snapshot: ClusterSnapshot;
   /** The current time, in ms since the epoch. */
   readonly now: number;
   /** When etcd last responded, if it is unresponsive now. See `ClusterView.silentSince`. */
   readonly silentSince: number | null;
   /** The states of copies, sorted by unit. Copies that are up may be omitted. */
-  readonly copies: readonly Copy[];
+  readonly copies: readonly CopyState[];
   readonly pending: readonly PendingUnit[];
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
   readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
@@ -34,7 +35,7 @@ interface StuckChange {
  * One problem of the cluster. Its texts are human-readable, and can have several lines. They
  * contain full unit names and machine ids, which the web page turns into links.
  */
-export interface Finding {
+export interface CauseFinding {
   /** Tells findings with the same code apart, and stays the same as long as the finding exists. */
   readonly subject?: string;
   readonly title: string;
@@ -47,14 +48,14 @@ export interface Finding {
   /** When the problem began, in ms since the epoch. */
   readonly since?: number | null;
   /** One affected copy, whose journal may have details. */
-  readonly example?: Pick<Copy, 'unit' | 'machine' | 'since'>;
+  readonly example?: Pick<CopyState, 'unit' | 'machine' | 'since'>;
   /** If an earlier finding lists this unit, this finding is merged into it as a consequence. */
   readonly causedBy?: string | null;
 }
 
-export type Finder = (evidence: Evidence) => readonly Finding[];
+export type CauseFinder = (evidence: CauseEvidence) => readonly CauseFinding[];
 
 /** Whether `at` is within `ms` of now. It comes from another clock, which may be far ahead. */
-export function isRecent({ now }: Evidence, at: number | undefined, ms: number): boolean {
+export function isRecent({ now }: CauseEvidence, at: number | undefined, ms: number): boolean {
   return at !== undefined && Math.abs(now - at) < ms;
 }

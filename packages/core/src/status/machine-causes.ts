@@ -1,14 +1,14 @@
-import type { PendingCode, PendingUnit } from '../interfaces/explainer.ts';
+import type { PendingUnitCode, PendingUnit } from '../interfaces/explainer.ts';
 import { loopRemedy } from '../model/maintenance.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
-import type { Evidence, Finder, Finding } from './finding.ts';
-import { awaitedMachine } from './unit-causes.ts';
+import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import { awaitedAbsentMachine } from './unit-causes.ts';
 
 /** Finds absent machines, except planned reboots and those in a brake or update finding. */
-export const absentMachines: Finder = (evidence) => {
+export const findAbsentMachines: CauseFinder = (evidence) => {
   const { snapshot, absent } = evidence;
   const waiting = waitingUnits(evidence);
   const reboots = rebootsIn(evidence);
@@ -22,7 +22,7 @@ export const absentMachines: Finder = (evidence) => {
   });
 };
 
-export const stoppedUpdates: Finder = (evidence) => {
+export const findStoppedUpdates: CauseFinder = (evidence) => {
   const waiting = waitingUnits(evidence);
   return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
@@ -35,7 +35,7 @@ export const stoppedUpdates: Finder = (evidence) => {
   });
 };
 
-export const unwritableDisks: Finder = ({ snapshot }) =>
+export const findUnwritableDisks: CauseFinder = ({ snapshot }) =>
   [...snapshot.machines.values()].flatMap(({ id, diskProblem }) => {
     if (diskProblem === undefined) return [];
     return {
@@ -48,7 +48,7 @@ export const unwritableDisks: Finder = ({ snapshot }) =>
   });
 
 /** Finds skewed clocks. If most machines are off in one direction, it blames the leader's clock. */
-export const skewedClocks: Finder = ({ snapshot: { machines, leader } }) => {
+export const findSkewedClocks: CauseFinder = ({ snapshot: { machines, leader } }) => {
   const skewed = [...machines.values()].flatMap(({ id, clockSkew }) =>
     clockSkew !== undefined && clockSkew.leader === leader?.machine ? { id, ...clockSkew } : [],
   );
@@ -62,7 +62,11 @@ export const skewedClocks: Finder = ({ snapshot: { machines, leader } }) => {
   });
 };
 
-function wrongClock(id: string, skew: { ms: number; isBehind?: boolean }, others: string): Finding {
+function wrongClock(
+  id: string,
+  skew: { ms: number; isBehind?: boolean },
+  others: string,
+): CauseFinding {
   const span = formatTimeSpan(Math.round(skew.ms / 60_000) * 60_000);
   return {
     subject: id,
@@ -73,22 +77,22 @@ function wrongClock(id: string, skew: { ms: number; isBehind?: boolean }, others
   };
 }
 
-function rebootsIn({ snapshot }: Evidence): ReadonlyMap<string, RebootTask> {
+function rebootsIn({ snapshot }: CauseEvidence): ReadonlyMap<string, RebootTask> {
   const tasks = [...snapshot.maintenance.values()];
   return new Map(
     tasks.flatMap(({ machine, task }) => (task?.type === 'reboot' ? [[machine, task]] : [])),
   );
 }
 
-function waitingUnits({ snapshot, pending }: Evidence): Map<string, PendingUnit[]> {
-  const byMachine = groupBy(pending, (unit) => awaitedMachine(snapshot, unit) ?? '');
+function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, PendingUnit[]> {
+  const byMachine = groupBy(pending, (unit) => awaitedAbsentMachine(snapshot, unit) ?? '');
   byMachine.delete('');
   return byMachine;
 }
 
 /** Says which units wait for an absent machine, and what can be done for those that cannot move. */
-function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<Finding, 'title'> {
-  const names = (...codes: PendingCode[]): string =>
+function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<CauseFinding, 'title'> {
+  const names = (...codes: PendingUnitCode[]): string =>
     some(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
   const sticky = names('data-absent');
   const staying = names('refused', 'brake', 'unreadable');

@@ -1,10 +1,10 @@
 import type { Assignment } from '../model/assignment.ts';
 import type { DueMaintenance, ServerHealth } from '../recovery/server-health.ts';
 import type { SeenServer } from '../recovery/servers.ts';
-import type { Evidence } from './finding.ts';
+import type { CauseEvidence } from './finding.ts';
 import { planTurn } from './maintenance-turn.ts';
 import type { TurnFacts } from './maintenance-turn.ts';
-import { waitingMaintenance } from './server-causes.ts';
+import { findStuckEtcdMaintenance } from './server-causes.ts';
 
 interface Traits {
   readonly due?: DueMaintenance;
@@ -50,7 +50,7 @@ function said(facts: TurnFacts, isConfirmed = false): string {
 }
 
 function titles({ snapshot, servers }: TurnFacts): string[] {
-  return waitingMaintenance({ snapshot, survey: { servers } } as Evidence).map(
+  return findStuckEtcdMaintenance({ snapshot, survey: { servers } } as CauseEvidence).map(
     ({ title }) => title,
   );
 }

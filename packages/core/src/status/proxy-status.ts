@@ -35,7 +35,9 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
     ...(why === undefined ? [] : [why]),
     ...(problem === null ? [] : [`is not current: ${problem}`]),
     ...refused.map(({ credential, message }) => `refuses ${credential}: ${message}`),
-    ...(unreachable.length === 0 ? [] : [`cannot connect to ${portsPhrase(unreachable)}.`]),
+    ...(unreachable.length === 0
+      ? []
+      : [`cannot connect to ${describeUnreachablePorts(unreachable)}.`]),
   ];
   const notes = phrases.map((phrase) => `The proxy on ${machine} ${phrase}`);
   return {
@@ -48,7 +50,7 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
   };
 }
 
-export function portsPhrase(copies: readonly UnreachableCopy[]): string {
+export function describeUnreachablePorts(copies: readonly UnreachableCopy[]): string {
   return some(copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`));
 }
 

@@ -1,10 +1,10 @@
 import { isHeld } from '../recovery/restore.ts';
 import type { ServerHealth, Stray } from '../recovery/server-health.ts';
 import { some } from '../text/first-few.ts';
-import type { Evidence, Finder } from './finding.ts';
+import type { CauseEvidence, CauseFinder } from './finding.ts';
 import { isReleased, keptCopies } from './kept-copies.ts';
 
-export const heldRestore: Finder = ({ snapshot: { restore, machines } }) => {
+export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines } }) => {
   if (restore === null || !isHeld(restore)) return [];
   const missing = restore.machines.filter(({ id }) => !machines.has(id));
   const names = some(missing.map(({ hostname }) => hostname));
@@ -20,7 +20,7 @@ export const heldRestore: Finder = ({ snapshot: { restore, machines } }) => {
   return [{ ...found, why, remedy: 'See what will happen, and confirm it: musterctl accept' }];
 };
 
-export const keptUnits: Finder = ({ snapshot }) => {
+export const findKeptUnits: CauseFinder = ({ snapshot }) => {
   if (isHeld(snapshot.restore)) return [];
   const copies = keptCopies(snapshot).filter((copy) => !isReleased(snapshot, copy));
   const units = [...new Set(copies.map(({ unit }) => unit))];
@@ -53,10 +53,10 @@ export function twoClustersRemedy(own: string): string {
   return `Decide which one stays. To keep this one, run on each server of the other: musterctl join ${own}`;
 }
 
-const reportsIn = ({ survey }: Evidence): ServerHealth[] =>
+const reportsIn = ({ survey }: CauseEvidence): ServerHealth[] =>
   (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
 
-export const twoClusters: Finder = (evidence) => {
+export const findDuplicateCluster: CauseFinder = (evidence) => {
   const reports = reportsIn(evidence);
   const addresses = strayAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return [];
@@ -85,7 +85,7 @@ const texts = {
   },
 } as const;
 
-export const strayMachines: Finder = (evidence) =>
+export const findStrayMachines: CauseFinder = (evidence) =>
   (['ahead', 'older', 'unknown'] as const).flatMap((reason) => {
     const addresses = strayAddresses(reportsIn(evidence), reason);
     if (addresses.length === 0) return [];

@@ -2,8 +2,8 @@ import { groupBy } from '../runtime/group-by.ts';
 import { some } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
-import type { Evidence, Finder, Finding } from './finding.ts';
-import { portsPhrase } from './proxy-status.ts';
+import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import { describeUnreachablePorts } from './proxy-status.ts';
 import { routesStatus } from './route-status.ts';
 import type { RoutesStatus, RouteStatus } from './route-status.ts';
 
@@ -20,7 +20,7 @@ const orderingMs = 120_000;
 
 const maxNotes = 5;
 
-export const noProxy: Finder = (evidence) => {
+export const findMissingProxy: CauseFinder = (evidence) => {
   const { routes, proxies, proxyUnit, note } = statusOf(evidence);
   if (routes.length === 0 || hasProxy(evidence) || isProxyNew(evidence, startingMs)) return [];
   return [
@@ -33,7 +33,7 @@ export const noProxy: Finder = (evidence) => {
   ];
 };
 
-export const unattendedProxies: Finder = (evidence) =>
+export const findProxiesWithoutMusterd: CauseFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, state }) => {
     const since = evidence.snapshot.machines.get(machine)?.awaySince ?? 0;
     if (state !== 'away' || isRecent(evidence, since, startingMs)) return [];
@@ -47,7 +47,7 @@ export const unattendedProxies: Finder = (evidence) =>
     };
   });
 
-export const proxyProblems: Finder = (evidence) =>
+export const findProxyProblems: CauseFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, problem }) => {
     if (problem === null) return [];
     return {
@@ -59,20 +59,20 @@ export const proxyProblems: Finder = (evidence) =>
     };
   });
 
-export const unreachableCopies: Finder = (evidence) =>
+export const findUnreachableCopies: CauseFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, unreachable }) => {
     if (unreachable === undefined) return [];
     return {
       subject: machine,
       title: `The proxy on ${machine} cannot connect to some copies`,
-      why: `There is no connection to ${portsPhrase(unreachable)}, so requests may fail.`,
+      why: `There is no connection to ${describeUnreachablePorts(unreachable)}, so requests may fail.`,
       remedy:
         'Open these ports in the firewalls between the machines. Ports=auto needs 20000 to 29999.',
       machines: [machine],
     };
   });
 
-export const refusedCredentials: Finder = (evidence) => {
+export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
   const all = statusOf(evidence).proxies.flatMap(({ machine, refused }) =>
     refused.map((each) => ({ ...each, machine })),
   );
@@ -87,7 +87,7 @@ export const refusedCredentials: Finder = (evidence) => {
 };
 
 /** Finds hosts without a certificate. If there is no proxy, only that is reported. */
-export const missingCertificates: Finder = (evidence) => {
+export const findMissingRouteCertificates: CauseFinder = (evidence) => {
   if (!hasProxy(evidence)) return [];
   const { units } = evidence.snapshot;
   const isNew = ({ copies }: RouteStatus): boolean =>
@@ -99,17 +99,17 @@ export const missingCertificates: Finder = (evidence) => {
   return certificatesThatAre('missing', overdue, 'There is no certificate for');
 };
 
-export const expiredRouteCertificates: Finder = (evidence) =>
+export const findExpiredRouteCertificates: CauseFinder = (evidence) =>
   certificatesThatAre('expired', statusOf(evidence).routes, 'The certificate has expired for');
 
-export const expiringRouteCertificates: Finder = (evidence) =>
+export const findExpiringRouteCertificates: CauseFinder = (evidence) =>
   certificatesThatAre('expiring', statusOf(evidence).routes, 'The certificate expires soon for');
 
 function certificatesThatAre(
   state: CertificateStatus['state'],
   routes: readonly RouteStatus[],
   title: string,
-): Finding[] {
+): CauseFinding[] {
   const byHost = new Map<string, CertificateStatus>();
   for (const { host, certificate } of routes)
     if (certificate?.state === state) byHost.set(host, certificate);
@@ -136,19 +136,19 @@ function linesOf(notes: readonly string[]): string {
   return [...notes.slice(0, maxNotes), ...more].join('\n');
 }
 
-function hasProxy(evidence: Evidence): boolean {
+function hasProxy(evidence: CauseEvidence): boolean {
   return statusOf(evidence).proxies.some(({ state }) => state === 'up' || state === 'away');
 }
 
-function isProxyNew(evidence: Evidence, ms: number): boolean {
+function isProxyNew(evidence: CauseEvidence, ms: number): boolean {
   const unit = evidence.snapshot.units.get(statusOf(evidence).proxyUnit ?? '');
   return unit?.desiredState === 'launched' && isRecent(evidence, unit.origin.at, ms);
 }
 
-const statuses = new WeakMap<Evidence, RoutesStatus>();
+const statuses = new WeakMap<CauseEvidence, RoutesStatus>();
 
 /** Returns the status of the routes that have copies. It is computed once for all finders. */
-function statusOf(evidence: Evidence): RoutesStatus {
+function statusOf(evidence: CauseEvidence): RoutesStatus {
   const { snapshot, now } = evidence;
   if (snapshot.routes.size === 0 && snapshot.proxies.size === 0)
     return { routes: [], proxyUnit: null, proxies: [], note: null };

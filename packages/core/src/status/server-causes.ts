@@ -12,7 +12,7 @@ import {
 } from '../recovery/servers.ts';
 import type { SeenServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
-import type { Evidence, Finder, Finding } from './finding.ts';
+import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import { planTurn } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
@@ -23,7 +23,7 @@ export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: stri
 }
 
 /** Finds servers that are down, unless that is planned or reported as `server-address`. */
-export const downServers: Finder = (evidence) => {
+export const findDownServers: CauseFinder = (evidence) => {
   const { survey, snapshot } = evidence;
   if (survey === undefined) return [];
   const votes = countVotes(survey);
@@ -43,7 +43,7 @@ export const downServers: Finder = (evidence) => {
 };
 
 /** Explains why a server is down. A missing report is no proof, as an older musterd writes none. */
-function whyDown(server: SeenServer, { survey, snapshot }: Evidence): string | null {
+function whyDown(server: SeenServer, { survey, snapshot }: CauseEvidence): string | null {
   const { member, address } = server;
   if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
   if (!isMemberDown(member, survey?.servers ?? [])) return null;
@@ -69,8 +69,11 @@ function remedyOf(server: SeenServer, snapshot: ClusterSnapshot, hasLeader: bool
 
 /** Makes a finder that looks at each server's own report. */
 function inReports(
-  find: (health: ServerHealth, now: number) => Pick<Finding, 'title' | 'why' | 'remedy'> | null,
-): Finder {
+  find: (
+    health: ServerHealth,
+    now: number,
+  ) => Pick<CauseFinding, 'title' | 'why' | 'remedy'> | null,
+): CauseFinder {
   return ({ survey, now }) =>
     (survey?.servers ?? []).flatMap(({ health }) => {
       const found = health && find(health, now);
@@ -79,7 +82,7 @@ function inReports(
     });
 }
 
-export const lostAddresses = inReports(({ hostname, address, lacksAddress }) => {
+export const findLostServerAddresses = inReports(({ hostname, address, lacksAddress }) => {
   if (lacksAddress !== true) return null;
   return {
     title: `The server ${hostname} no longer has the address ${address}`,
@@ -88,7 +91,7 @@ export const lostAddresses = inReports(({ hostname, address, lacksAddress }) => 
   };
 });
 
-export const fullDatabases = inReports((health) => {
+export const findFullDatabases = inReports((health) => {
   const { hostname, member } = health;
   if (member === null || !isDatabaseFull(health)) return null;
   const { databaseBytes, usedBytes, quotaBytes } = member;
@@ -101,7 +104,7 @@ export const fullDatabases = inReports((health) => {
   };
 });
 
-export const lowDisks = inReports((health) => {
+export const findLowDisks = inReports((health) => {
   const { hostname, member, freeBytes } = health;
   if (member === null || freeBytes === null || !isDiskLow(health)) return null;
   return {
@@ -111,7 +114,7 @@ export const lowDisks = inReports((health) => {
   };
 });
 
-export const expiringCertificates = inReports((health, now) => {
+export const findExpiringServerCertificates = inReports((health, now) => {
   const { hostname, certificateExpiresAt: end } = health;
   if (end === null || !isCertificateExpiring(health, now)) return null;
   const day = new Date(end).toISOString().slice(0, 10);
@@ -125,7 +128,7 @@ export const expiringCertificates = inReports((health, now) => {
   };
 });
 
-export const failingBackups = inReports(({ hostname, backup }) => {
+export const findFailingBackups = inReports(({ hostname, backup }) => {
   if (backup?.problem === undefined) return null;
   return {
     title: `The hourly backup of ${hostname} fails`,
@@ -137,11 +140,11 @@ export const failingBackups = inReports(({ hostname, backup }) => {
 const nouns = { restart: 'restart', defragment: 'defragmentation' } as const;
 
 /** Finds etcd maintenance that is stuck until an operator intervenes. */
-export function waitingMaintenance({ snapshot, survey }: Evidence): Finding[] {
+export function findStuckEtcdMaintenance({ snapshot, survey }: CauseEvidence): CauseFinding[] {
   if (survey === undefined) return [];
   const { servers } = survey;
   const plan = planTurn({ snapshot, servers, leaving: new Map() }, false);
-  return servers.flatMap(({ machine, name, health }): Finding[] => {
+  return servers.flatMap(({ machine, name, health }): CauseFinding[] => {
     if (machine === null) return [];
     const about = { subject: machine, machines: [machine] };
     if (plan.type === 'failed' && plan.machine === machine) {

@@ -9,7 +9,7 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
 import type { Condition } from './condition.ts';
 import { explainedFailure, failedChangePhrase, needsAttention } from './failure-phrases.ts';
-import type { Copy, Finder } from './finding.ts';
+import type { CopyState, CauseFinder } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
 /**
@@ -17,8 +17,12 @@ import { timerHistory } from './timer-history.ts';
  * @param verbs - the verb of the title, in the singular and the plural
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
  */
-export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = false } = {}): Finder {
-  const isMeant = (copy: Copy): boolean =>
+export function finderForCondition(
+  condition: Condition,
+  verbs: Verbs,
+  { isRefused = false } = {},
+): CauseFinder {
+  const isMeant = (copy: CopyState): boolean =>
     copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
   return ({ copies }) =>
     alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
@@ -46,13 +50,24 @@ export function copiesThat(condition: Condition, verbs: Verbs, { isRefused = fal
     });
 }
 
-function failureKind({ unit, condition, problem, loadState, result, exit, check }: Copy): string {
+function failureKind({
+  unit,
+  condition,
+  problem,
+  loadState,
+  result,
+  exit,
+  check,
+}: CopyState): string {
   if (condition === 'unhealthy') return check?.fault?.code ?? '';
   if (condition === 'flapping') return '';
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }
 
-export const skippedAfterBeingUp: Finder = ({ snapshot: { assignments, states }, copies }) =>
+export const findCopiesSkippedAfterBeingUp: CauseFinder = ({
+  snapshot: { assignments, states },
+  copies,
+}) =>
   copies.flatMap(({ unit, machine, condition, since }) => {
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
@@ -61,10 +76,10 @@ export const skippedAfterBeingUp: Finder = ({ snapshot: { assignments, states },
   });
 
 /** Finds unplaced units. Those that wait for an absent machine or a leader are reported there. */
-export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {
+export const findUnplacedUnits: CauseFinder = ({ snapshot, pending }) => {
   if (snapshot.leader === null) return [];
   const refused = pending.filter(
-    (each) => each.code !== 'placing' && awaitedMachine(snapshot, each) === null,
+    (each) => each.code !== 'placing' && awaitedAbsentMachine(snapshot, each) === null,
   );
   return alike(refused, ({ code }) => code).map(([subject, group]) => ({
     subject,
@@ -75,7 +90,10 @@ export const unitsWithoutMachine: Finder = ({ snapshot, pending }) => {
 };
 
 /** Returns the absent machine that has a pending unit or its data, or null if there is none. */
-export function awaitedMachine({ homes }: ClusterSnapshot, pending: PendingUnit): string | null {
+export function awaitedAbsentMachine(
+  { homes }: ClusterSnapshot,
+  pending: PendingUnit,
+): string | null {
   const home = pending.code === 'data-absent' ? homes.get(pending.unit) : undefined;
   return home?.machine ?? pending.machine;
 }
@@ -96,7 +114,7 @@ function clause(unit: string, units: number, [one, several]: Verbs): string {
 }
 
 /** Finds failed runs of timer jobs that no unit state shows any more, as after a move or reboot. */
-export const failedJobs: Finder = ({ snapshot, copies, now }) => {
+export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
   if (snapshot.timers.size === 0) return [];
   const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
   const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {

@@ -3,14 +3,14 @@ import { withoutSandbox } from '../confinement/sandbox.ts';
 import { boundSources, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
 import type { BoundSource } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { isTrigger, triggeredBy } from '../options/companions.ts';
-import { readNames } from '../options/option-values.ts';
+import { isTrigger, triggeredCompanion } from '../options/companions.ts';
+import { readUnitNames } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { Need } from '../options/resources.ts';
-import type { Routing } from '../options/routing.ts';
+import type { UnitRouting } from '../options/routing.ts';
 import { isOneshot, mayEnd } from '../options/service-type.ts';
-import { localData } from '../options/sticky.ts';
+import { localDataMounts } from '../options/sticky.ts';
 import { runtimeHash } from '../unit-file/compare.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
@@ -124,7 +124,7 @@ export class UnitFacts {
     return mayHave ? this.requirements.replacement.newerOption : undefined;
   }
 
-  get routing(): Routing {
+  get routing(): UnitRouting {
     const mayHave = /^(?:Route=|Proxy=|Ports=.*(?:auto|\\$))/m.test(this.#source.text);
     return mayHave ? this.requirements : {};
   }
@@ -242,16 +242,16 @@ function read(name: string, text: string): Reading {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
     trees: hasTrees ? (boundSources(file) ?? []) : [],
-    data: localData(file, name).map(({ source }) => source),
+    data: localDataMounts(file, name).map(({ source }) => source),
     jobContent: options && runtimeHash({ options }),
     ownContent: mark && runtimeHash(withoutSandbox(mark.project, { options })),
     endsWhenDone: mayEnd(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),
-    triggered: isTrigger(name) ? (triggeredBy(file, name)?.unit ?? null) : null,
-    stoppedBy: readNames(file, name, 'Unit', bindings),
-    stops: readNames(file, name, 'Unit', ['PropagatesStopTo']),
-    boundTo: readNames(file, name, 'Unit', ['BindsTo']),
+    triggered: isTrigger(name) ? (triggeredCompanion(file, name)?.unit ?? null) : null,
+    stoppedBy: readUnitNames(file, name, 'Unit', bindings),
+    stops: readUnitNames(file, name, 'Unit', ['PropagatesStopTo']),
+    boundTo: readUnitNames(file, name, 'Unit', ['BindsTo']),
     isDelay: delays.some(isInTimer) && !repetitions.some(isInTimer),
   };
 }

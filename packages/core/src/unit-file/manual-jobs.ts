@@ -1,11 +1,11 @@
-import { isYes, lastOption } from './parser.ts';
+import { isSystemdTrue, lastOption } from './parser.ts';
 import type { UnitFile } from './parser.ts';
 
 const refusals = ['RefuseManualStart', 'RefuseManualStop'] as const;
 
 /** Returns the `RefuseManual…=` options that are set. They also block muster's starts and stops. */
 export function refusedManualJobs(file: UnitFile): readonly string[] {
-  return refusals.filter((option) => isYes(lastOption(file, 'Unit', option)));
+  return refusals.filter((option) => isSystemdTrue(lastOption(file, 'Unit', option)));
 }
 
 /** Warns of options that muster overrides, or that work against it. */
@@ -13,7 +13,7 @@ export function manualJobWarnings(file: UnitFile): string[] {
   const overruled = refusedManualJobs(file).map(
     (option) => `${option}= has no effect: muster has to start and stop the unit itself`,
   );
-  const unneeded = isYes(lastOption(file, 'Unit', 'StopWhenUnneeded'))
+  const unneeded = isSystemdTrue(lastOption(file, 'Unit', 'StopWhenUnneeded'))
     ? [
         'with StopWhenUnneeded= systemd stops the unit right after its start, unless another unit on the machine needs it: load it instead of starting it',
       ]

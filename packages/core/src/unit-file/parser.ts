@@ -107,13 +107,13 @@ export function lastOption(file: UnitFile, section: string, name: string): strin
 }
 
 /** Whether a value is one of systemd's spellings of true. */
-export function isYes(value: string | null): boolean {
+export function isSystemdTrue(value: string | null): boolean {
   return /^(?:1|yes|y|true|t|on)$/i.test(value ?? '');
 }
 
 /** Parses one of systemd's spellings of a boolean. Returns null for any other value. */
-export function parseBoolean(value: string | null): boolean | null {
-  if (isYes(value)) return true;
+export function parseSystemdBoolean(value: string | null): boolean | null {
+  if (isSystemdTrue(value)) return true;
   return /^(?:0|no|n|false|f|off)$/i.test(value ?? '') ? false : null;
 }
 

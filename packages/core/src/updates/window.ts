@@ -44,7 +44,7 @@ export function parseWindow(text: string): UpdateWindow | string {
 }
 
 /** Returns the period that is open at this time, or else the next one. */
-export function periodAt(window: UpdateWindow, at: number): Period {
+export function windowPeriodAt(window: UpdateWindow, at: number): Period {
   const { days, opensMs, lengthMs, offsetAt } = window;
   const today = Math.floor((at + offsetAt(at)) / dayMs) * dayMs;
   for (let day = today - 8 * dayMs; ; day += dayMs) {
@@ -116,7 +116,7 @@ export function windowState(group: UpdateGroup, at: number): WindowState {
   if (last !== undefined && last.start <= at && at < last.end) return last.state;
   const window = parseWindow(group.window);
   if (typeof window === 'string') return { isOpen: false, period: null, text: `closed: ${window}` };
-  const period = periodAt(window, at);
+  const period = windowPeriodAt(window, at);
   const isOpen = period.start <= at;
   const end = isOpen ? period.end : period.start;
   const state = {
