@@ -4,6 +4,7 @@ import {
   ReconcileLoop,
   StoreUnavailableError,
   untilSnapshot,
+  warnOnce,
 } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log } from '@muster/core';
 import { isHeld } from '@muster/core/recovery';
@@ -79,11 +80,7 @@ export class CertificateKeeper {
         }
         if (snapshot.routes.size === 0) idle.abort();
       },
-      onFailure: (err, failures) =>
-        log[failures === 1 ? 'warn' : 'debug'](
-          { err },
-          'keeping certificates failed, will try again',
-        ),
+      onFailure: warnOnce(log, 'keeping certificates failed, will try again'),
     });
     this.#loop = loop;
     const unsubscribe = access.view.onChange(() => loop.kick());

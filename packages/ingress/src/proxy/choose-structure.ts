@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf, withTimeout } from '@muster/core';
 import { certificateFile, structureHash } from '../haproxy/config-file.ts';
 import { isDirective, structureWith, valuesIn } from '../haproxy/structure.ts';
 import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
@@ -7,7 +7,6 @@ import { ValueAdmission } from './admission.ts';
 import type { ValueChange } from './admission.ts';
 import type { Refusal, StoredProxy } from './proxy-host.ts';
 import type { ProxyParts } from './proxy-state.ts';
-import { within } from './within.ts';
 
 export interface Question {
   readonly wanted: WantedStructure;
@@ -116,8 +115,10 @@ async function fetchAll(
     const { name, revision } = value;
     if (onDisk.has(certificateFile(value))) return [[name, value]];
     try {
-      const found = await within(fetch(name), fetchMs, clock, signal);
-      if (found === undefined) throw new Error('no server answers');
+      const fetching = fetch(name).then((found) => ({ found }));
+      const response = await withTimeout(fetching, fetchMs, clock, signal);
+      if (response === null) throw new Error('no server answers');
+      const { found } = response;
       // The watch is about to bring that change.
       if (found?.revision !== revision) return [];
       if (isDirective(name))

@@ -1,6 +1,5 @@
-import { execFile } from 'node:child_process';
 import { proxyCredentials } from '@muster/core/routes';
-import { errorCode, runProgram } from '@muster/host';
+import { runProgram } from '@muster/systemd';
 import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
 import { listenersBesides } from './connections.ts';
 
@@ -22,48 +21,31 @@ const maxMessageLength = 300;
 export async function findProxyUser(): Promise<ProxyUser> {
   const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (own.uid !== 0) return own;
-  const entry = await runProgram('getent', 'passwd', 'haproxy').catch(() => '');
-  const [uid = 0, gid = 0] = entry.split(':').slice(2).map(Number);
+  const { stdout } = await runProgram(['getent', 'passwd', 'haproxy'], { timeoutMs: 600_000 });
+  const [uid = 0, gid = 0] = stdout.split(':').slice(2).map(Number);
   if (uid === 0) throw new Error('this machine has no user haproxy: install the package haproxy');
   return { uid, gid };
 }
 
 /** Runs `haproxy -c` as the proxy's user, because a directive can read files and run Lua. */
-export function checkFile(
+export async function checkFile(
   program: string,
   path: string,
   user: ProxyUser,
   signal: AbortSignal,
 ): Promise<Refusal | null> {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
-  const limits = {
-    timeout: checkMs,
-    killSignal: 'SIGKILL',
-    maxBuffer: 64 * 1024 ** 2,
-    signal,
-  } as const;
-  return new Promise((resolve, reject) => {
-    const child = execFile(
-      program,
-      ['-c', '-f', path],
-      { ...user, ...limits, env, cwd: '/' },
-      (error, _, stderr) => {
-        if (error === null) resolve(null);
-        // Neither a lack of memory or time nor a missing program says anything about the file.
-        else if (error.signal === 'SIGKILL')
-          reject(new Error('haproxy -c was killed, or took too long'));
-        else if (typeof error.code === 'string')
-          reject(new Error(`cannot run haproxy (${errorCode(error)})`));
-        else
-          resolve({
-            message:
-              firstAlert(stderr) ?? `haproxy -c has ended with ${error.signal ?? error.code}`,
-            line: Number(/^\[ALERT\](?:.*?\.cfg:(\d+)\])?/m.exec(stderr)?.[1] ?? 0),
-          });
-      },
-    );
-    child.stdin?.end();
-  });
+  const options = { ...user, env, cwd: '/', timeoutMs: checkMs, signal };
+  const result = await runProgram([program, '-c', '-f', path], options);
+  const { status, errorCode, stderr } = result;
+  if (status === 0) return null;
+  // Neither a lack of memory or time nor a missing program says anything about the file.
+  if (result.signal === 'SIGKILL') throw new Error('haproxy -c was killed, or took too long');
+  if (errorCode !== null) throw new Error(`cannot run haproxy (${errorCode})`);
+  return {
+    message: firstAlert(stderr) ?? `haproxy -c has ended with ${result.signal ?? status}`,
+    line: Number(/^\[ALERT\](?:.*?\.cfg:(\d+)\])?/m.exec(stderr)?.[1] ?? 0),
+  };
 }
 
 /** Returns HAProxy's first complaint. It quotes words of its input, so all that may be a key is left out. */

@@ -1,12 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LocalProxy, ProxyUnit } from '@muster/agent';
-import { messageOf } from '@muster/core';
+import { messageOf, withTimeout } from '@muster/core';
 import { ProxyState } from './proxy-state.ts';
 import type { ProxyParts } from './proxy-state.ts';
 import { Reporter } from './reporter.ts';
 import { StructureKeeper } from './structure-keeper.ts';
 import { TableKeeper } from './table-keeper.ts';
-import { within } from './within.ts';
 
 interface Loops {
   readonly state: ProxyState;
@@ -139,7 +138,7 @@ export class ProxyKeeper implements LocalProxy {
     end.abort();
     for (const undo of unsubscribe) undo();
     await work;
-    await within(reporter.close(), provideMs, parts.clock, signal);
+    await withTimeout(reporter.close(), provideMs, parts.clock, signal);
   }
 
   /** Returns whether etcd has answered. The files go last, because they tell the next musterd of the records. */
@@ -147,7 +146,7 @@ export class ProxyKeeper implements LocalProxy {
     const { host, registry, clock } = this.#parts;
     const removed = registry.proxy.publish(null, new Map()).then(() => true);
     try {
-      return (await within(removed, provideMs, clock, signal)) === true;
+      return (await withTimeout(removed, provideMs, clock, signal)) === true;
     } finally {
       await host.removeAll();
     }

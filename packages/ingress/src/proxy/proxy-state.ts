@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { FetchValue, ProxyUnit } from '@muster/agent';
-import { MusterError } from '@muster/core';
+import { MusterError, Mutex } from '@muster/core';
 import type {
   Address,
   AgentRegistry,
@@ -51,7 +51,7 @@ export class ProxyState {
   readonly #parts: ProxyParts;
   readonly #problems = new Map<string, string>();
   #stored: StoredProxy;
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  readonly #writes = new Mutex();
 
   constructor(parts: ProxyParts, stored: StoredProxy | null) {
     this.#parts = parts;
@@ -81,14 +81,12 @@ export class ProxyState {
 
   /** Writes the file if this changes it. Without an argument it writes it in any case. */
   save(changes?: Partial<StoredProxy>): Promise<void> {
-    const write = this.#lastWrite.then(async () => {
+    return this.#writes.run(async () => {
       const next = { ...this.#stored, ...changes };
       if (changes === undefined || !isDeepStrictEqual(next, this.#stored))
         await this.#parts.host.save(next);
       this.#stored = next;
     });
-    this.#lastWrite = write.catch(() => undefined);
-    return write;
   }
 
   /** `unknown`: they were never read. `held`: they are those of a backup, and the file is newer. */

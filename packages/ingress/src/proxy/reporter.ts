@@ -1,6 +1,6 @@
+import { Mutex, withTimeout } from '@muster/core';
 import type { ProxyServer } from '../haproxy/tables.ts';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';
-import { within } from './within.ts';
 
 /** A new server waits this long for etcd to list its port. */
 const patienceMs = 1_000;
@@ -10,7 +10,7 @@ const maxUnreachable = 100;
 export class Reporter {
   readonly #parts: ProxyParts;
   readonly #state: ProxyState;
-  #last: Promise<void> = Promise.resolve();
+  readonly #writes = new Mutex();
   /** The servers that the next write has to list. null: none is due. */
   #due: readonly ProxyServer[] | null = null;
   /** The last write has failed, or is late. */
@@ -22,21 +22,21 @@ export class Reporter {
   }
 
   publish(servers: readonly ProxyServer[]): void {
-    if (this.#due === null) this.#last = this.#last.then(() => this.#write());
+    if (this.#due === null) void this.#writes.run(() => this.#write());
     this.#due = servers;
   }
 
   /** Waits for the writes so far, unless etcd is away: requests matter more than the list. */
   async flush(signal: AbortSignal): Promise<void> {
     if (this.isBehind) return;
-    const written = this.#last.then(() => true);
-    if (!(await within(written, patienceMs, this.#parts.clock, signal))) this.isBehind = true;
+    const written = this.#writes.idle().then(() => true);
+    if (!(await withTimeout(written, patienceMs, this.#parts.clock, signal))) this.isBehind = true;
   }
 
   /** Begins no further write, and resolves after the present one. */
   close(): Promise<void> {
     this.#due = null;
-    return this.#last;
+    return this.#writes.idle();
   }
 
   async #write(): Promise<void> {

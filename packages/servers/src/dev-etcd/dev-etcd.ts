@@ -1,6 +1,6 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { backoffMs, MusterError } from '@muster/core';
+import { abortable, backoffMs, MusterError, withTimeout } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { maxSocketPathBytes } from '@muster/host';
 import { clientSocket, etcdSockets, isHealthy, spawnEtcd } from './etcd-child.ts';
@@ -120,7 +120,7 @@ async function supervise({ first, launch, clock, log, signal }: Supervision): Pr
   let failures = 0;
   for (;;) {
     const startedAt = clock.monotonic();
-    const how = await endOrAbort(child, signal);
+    const how = await abortable(child.exit, signal).catch(() => null);
     if (how === null) return stopChild(child, clock);
     failures = clock.monotonic() - startedAt > settledMs ? 1 : failures + 1;
     log.error({ how, lines: child.lastLines() }, 'etcd ended; it is started again');
@@ -134,25 +134,9 @@ async function supervise({ first, launch, clock, log, signal }: Supervision): Pr
   }
 }
 
-/** Resolves with the way in which etcd ended, or with null if the signal aborts first. */
-function endOrAbort(child: EtcdChild, signal: AbortSignal): Promise<string | null> {
-  return new Promise((resolve) => {
-    const stop = (): void => resolve(null);
-    signal.addEventListener('abort', stop, { once: true });
-    if (signal.aborted) stop();
-    void child.exit.then((how) => {
-      signal.removeEventListener('abort', stop);
-      resolve(how);
-    });
-  });
-}
-
 async function stopChild(child: EtcdChild, clock: Clock): Promise<void> {
-  const ended = new AbortController();
-  void child.exit.then(() => ended.abort());
   child.kill('SIGTERM');
-  await clock.sleep(stopLimitMs, ended.signal);
-  if (ended.signal.aborted) return;
+  if ((await withTimeout(child.exit, stopLimitMs, clock)) !== null) return;
   child.kill('SIGKILL');
   await child.exit;
 }

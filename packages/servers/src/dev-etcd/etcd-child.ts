@@ -1,9 +1,9 @@
-import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Log } from '@muster/core';
+import { startProgram } from '@muster/systemd';
 
 /**
  * The names of the sockets in etcd's directory. etcd requires a port and makes `:0` a part of the
@@ -54,10 +54,9 @@ export interface EtcdChild {
  * Ctrl-C in the terminal ends musterd first.
  */
 export function spawnEtcd(directory: string, log: Log): EtcdChild {
-  const child = spawn('setpriv', ['--pdeathsig', 'TERM', etcdProgram(), ...etcdArguments], {
+  const child = startProgram(['setpriv', '--pdeathsig', 'TERM', etcdProgram(), ...etcdArguments], {
     cwd: directory,
     env: etcdEnvironment(),
-    stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
   });
   const lines: string[] = [];

@@ -1,8 +1,5 @@
-import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
-import { get } from 'node:https';
-import { text } from 'node:stream/consumers';
 import type { TlsMaterial } from '@muster/api';
+import { exchange } from '@muster/client';
 import { parseRecord } from '@muster/core';
 
 /**
@@ -16,16 +13,9 @@ export async function peerVersion(
   limitMs: number,
 ): Promise<string | null> {
   try {
-    const request = get(`${url}/version`, {
-      ...tls,
-      agent: false,
-      signal: AbortSignal.timeout(limitMs),
-    });
-    // An error after the response has begun also ends its stream, which reports it.
-    request.on('error', () => undefined);
-    const [response]: IncomingMessage[] = await once(request, 'response');
-    if (response === undefined) return null;
-    const parsed = parseRecord(await text(response), (fields) => fields.text('etcdserver'));
+    const signal = new AbortController().signal;
+    const { body } = await exchange(new URL(`${url}/version`), { ...tls, limitMs, signal });
+    const parsed = parseRecord(body, (fields) => fields.text('etcdserver'));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;

@@ -1,4 +1,5 @@
 import type { ServerSource } from '@muster/api';
+import { withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { isMemberDown } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
@@ -50,10 +51,7 @@ export class ServerWatch implements ServerSource {
   }
 
   async #lookFor(ms: number): Promise<void> {
-    const over = new AbortController();
-    const end = (): void => over.abort();
-    this.look().then(end, end);
-    await this.#clock.sleep(ms, over.signal);
+    await withTimeout(this.look(), ms, this.#clock).catch(() => null);
   }
 }
 

@@ -1,4 +1,4 @@
-import { ReconcileLoop } from '@muster/core';
+import { ReconcileLoop, warnOnce } from '@muster/core';
 import type { TurnPlan } from '@muster/core/recovery';
 import { FullEtcd } from './full-etcd.ts';
 import type { FullEtcdOptions } from './full-etcd.ts';
@@ -39,8 +39,7 @@ export class Maintainer {
       resyncMs: pauseMs.idle,
       maxBackoffMs: pauseMs.idle,
       // Single failures are usual while a member restarts.
-      onFailure: (err, failures) =>
-        log[failures === 10 ? 'warn' : 'debug']({ err }, 'cannot maintain etcd'),
+      onFailure: warnOnce(log, 'cannot maintain etcd', 10),
     });
   }
 

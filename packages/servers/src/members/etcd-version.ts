@@ -1,4 +1,4 @@
-import { runProgram } from '@muster/host';
+import { runProgram } from '@muster/systemd';
 import { etcdProgram } from '../dev-etcd/etcd-child.ts';
 
 /** muster is tested with this series of etcd, 3.5, and needs at least that. */
@@ -6,8 +6,8 @@ export const testedMinor = 5;
 
 /** Returns the version of the etcd that the next start would run, such as 3.5.30. null: there is none. */
 export async function installedEtcd(program = etcdProgram()): Promise<string | null> {
-  const output = await runProgram(program, '--version').catch(() => '');
-  return /^etcd Version: (3\.\d+\S*)/.exec(output)?.[1] ?? null;
+  const { status, stdout } = await runProgram([program, '--version'], { timeoutMs: 600_000 });
+  return status !== 0 ? null : (/^etcd Version: (3\.\d+\S*)/.exec(stdout.trim())?.[1] ?? null);
 }
 
 export function minorOf(version: string): number {

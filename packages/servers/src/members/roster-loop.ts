@@ -1,4 +1,4 @@
-import { ReconcileLoop } from '@muster/core';
+import { ReconcileLoop, warnOnce } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import type { Membership } from '@muster/host';
 import { isPermissionDenied } from '@muster/registry';
@@ -54,8 +54,7 @@ export class RosterLoop {
       restMs: () => 100,
       maxBackoffMs: pauseMs.stuck,
       // Single failures are usual while members change.
-      onFailure: (err, failures) =>
-        log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot follow the list of servers'),
+      onFailure: warnOnce(log, 'cannot follow the list of servers', 5),
     });
   }
 

@@ -4,7 +4,7 @@ import type { PeerCertificate } from 'node:tls';
 import type { TlsMaterial } from '@muster/api';
 import { ApiError, createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { generationOf, linkSignals, parseRecord } from '@muster/core';
+import { forEachLimited, generationOf, linkSignals, parseRecord } from '@muster/core';
 import type { Fields, MachineRole } from '@muster/core';
 import { noticeOutcomes } from '@muster/core/recovery';
 import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
@@ -55,15 +55,11 @@ export async function askMachines(
 }
 
 /** Begins the calls in the order of the addresses. */
-export async function forEachAddress(
+export function forEachAddress(
   addresses: readonly string[],
   call: (address: string) => Promise<void>,
 ): Promise<void> {
-  const queue = addresses.values();
-  const lanes = Array.from({ length: Math.min(maxCalls, addresses.length) }, async () => {
-    for (const address of queue) await call(address);
-  });
-  await Promise.all(lanes);
+  return forEachLimited(addresses, maxCalls, call);
 }
 
 /** `older`: a musterd of this cluster has no such route, or waits for etcd before it says so. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { Mutex } from '@muster/core';
 import type { Log, StoreIdentityRecord } from '@muster/core';
 import { isSameStore, judgeNotice } from '@muster/core/recovery';
 import type { Follower, NoticeOutcome, StoreState } from '@muster/core/recovery';
@@ -25,7 +26,7 @@ interface FollowOptions {
 /** Carries out what `judgeNotice` decides, for one notice at a time. */
 export class NoticeFollower {
   readonly #options: FollowOptions;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
   #isLoaded = false;
   #own: OpenNotice | null = null;
   #steppedDownFor: OpenNotice | null = null;
@@ -69,9 +70,7 @@ export class NoticeFollower {
 
   /** @param store - is asked when it is the turn of this notice */
   take(notice: OpenNotice, store: () => StoreState): Promise<NoticeOutcome> {
-    const taken = this.#queue.then(() => this.#take(notice, store));
-    this.#queue = taken.catch(() => undefined);
-    return taken;
+    return this.#mutex.run(() => this.#take(notice, store));
   }
 
   async #take(notice: OpenNotice, storeState: () => StoreState): Promise<NoticeOutcome> {

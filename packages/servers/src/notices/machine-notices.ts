@@ -1,5 +1,5 @@
 import type { LocalStore } from '@muster/api';
-import { InvalidInputError, ReconcileLoop } from '@muster/core';
+import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
 import type { Clock, HolderView, Log } from '@muster/core';
 import type {
   MemberData,
@@ -119,17 +119,15 @@ export class MachineNotices implements LocalStore {
     const { clock, log, registry } = this.#options;
     this.#hooks = hooks;
     this.#refuse();
-    const repeat = (pass: (signal: AbortSignal) => Promise<void>, ms: number): ReconcileLoop => {
-      // Single failures are usual during an outage of etcd.
-      const onFailure = (err: unknown, failures: number): void =>
-        log[failures === 5 ? 'warn' : 'debug']({ err }, 'cannot attend to notices');
-      return new ReconcileLoop({ clock, pass, resyncMs: ms, maxBackoffMs: ms, onFailure });
-    };
-    const ticks = repeat(() => this.#tick(), tickMs);
+    // Single failures are usual during an outage of etcd.
+    const onFailure = warnOnce(log, 'cannot attend to notices', 5);
+    const repeat = (pass: (signal: AbortSignal) => Promise<void>): ReconcileLoop =>
+      new ReconcileLoop({ clock, pass, resyncMs: tickMs, maxBackoffMs: tickMs, onFailure });
+    const ticks = repeat(() => this.#tick());
     // The end of a hold has to be noted before the agent acts for long.
     registry.agent.onChange(() => ticks.kick());
     const rounds = this.#serverRounds(hooks);
-    this.#rounds = this.#isServer ? repeat((s) => this.#round(rounds, s), tickMs) : null;
+    this.#rounds = this.#isServer ? repeat((s) => this.#round(rounds, s)) : null;
     this.#loops = this.#rounds === null ? [ticks] : [ticks, this.#rounds];
     return this.#loops;
   }
@@ -287,12 +285,8 @@ export class MachineNotices implements LocalStore {
   async #memberData(): Promise<MemberData | null> {
     const { admin, membership, clock } = this.#options;
     if (!this.#isServer || membership.address === null) return null;
-    const done = new AbortController();
-    const status = await Promise.race([
-      admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null),
-      clock.sleep(statusLimitMs, done.signal).then(() => null),
-    ]);
-    done.abort();
+    const request = admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null);
+    const status = await withTimeout(request, statusLimitMs, clock);
     if (status === null) return null;
     return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };
   }

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient } from '@muster/client';
+import { realTimer, withTimeout } from '@muster/core';
 import type { SetAddressRequest } from '@muster/core/recovery';
 import {
   addressTowards,
@@ -149,7 +149,7 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
     () => true,
     () => false,
   );
-  return Promise.race([hasAnswered, sleep(2000, false)]);
+  return (await withTimeout(hasAnswered, 2000, realTimer)) === true;
 }
 
 /**

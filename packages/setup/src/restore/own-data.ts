@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { runProgram, systemctl } from '@muster/host';
+import { systemctl } from '@muster/host';
 import { etcdService } from '@muster/servers';
+import { runOrThrow } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { Workplace } from './private-etcd.ts';
 import { replayLog } from './replay-log.ts';
@@ -17,7 +18,7 @@ export async function withOwnData(
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
-  const bytes = Number.parseInt(await runProgram('du', '--summarize', '--block-size=1', data), 10);
+  const bytes = Number.parseInt(await runOrThrow('du', '--summarize', '--block-size=1', data), 10);
   // The restored data is no larger than its source.
   await assertRoom(place, 2 * bytes);
   const giveBack = await promiseEtcdBack(config.runtime);
@@ -26,16 +27,8 @@ export async function withOwnData(
     await systemctl('stop', etcdService);
     step("copying etcd's data");
     const copy = join(place.directory, 'copy');
-    await runProgram(
-      'setpriv',
-      '--pdeathsig',
-      'KILL',
-      'cp',
-      '--archive',
-      '--dereference',
-      data,
-      copy,
-    );
+    const cp = ['cp', '--archive', '--dereference', data, copy];
+    await runOrThrow('setpriv', '--pdeathsig', 'KILL', ...cp);
     step("applying etcd's log");
     await use(await replayLog(place, copy));
   } finally {
@@ -57,7 +50,7 @@ async function promiseEtcdBack(runtime: string): Promise<() => Promise<void>> {
   const unit = `muster-recover-${randomUUID()}.service`;
   const start = ['start', '--no-block', etcdService];
   const wait = ['flock', join(runtime, 'setup/musterd.lock'), 'systemctl', ...start];
-  await runProgram('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
+  await runOrThrow('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
   return async () => {
     await systemctl(...start);
     await systemctl('stop', unit);

@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -6,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@muster/core';
 import type { EtcdOptions } from '@muster/registry';
+import { startProgram } from '@muster/systemd';
 import { issueThrowawayRoot } from '@muster/trust';
 import { SetupError } from '../setup/setup.ts';
 
@@ -46,10 +46,9 @@ export function startChild(
   const path = program === 'etcd' ? etcd : `${etcd}utl`;
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   // Variables such as ETCD_… would configure it. Node has no option like that of setpriv(1).
-  const child = spawn('setpriv', ['--pdeathsig', 'KILL', path, ...words, ...flags], {
+  const child = startProgram(['setpriv', '--pdeathsig', 'KILL', path, ...words, ...flags], {
     cwd: directory,
     env: { PATH: process.env['PATH'] },
-    stdio: ['ignore', 'pipe', 'pipe'],
   });
   let [stdout, stderr, hasEnded] = ['', '', false];
   child.stdout.on('data', (chunk) => (stdout += String(chunk)));

@@ -1,13 +1,8 @@
 import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import {
-  restoreMarkPath,
-  runProgram,
-  syncDirectory,
-  unlessCode,
-  writeFileAtomically,
-} from '@muster/host';
+import { restoreMarkPath, syncDirectory, unlessCode, writeFileAtomically } from '@muster/host';
+import { runOrThrow } from '../setup/setup.ts';
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -56,7 +51,7 @@ export function removeWork(state: string): void {
 /** After this the restore is certain: the services do not start until `switchFiles` has ended. */
 export async function writeMark(state: string, mark: object): Promise<void> {
   const draft = join(workDirectory(state), 'ready.json');
-  await runProgram('sync', '--file-system', workDirectory(state));
+  await runOrThrow('sync', '--file-system', workDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
   // On another thread, the mark could appear while the handler of a signal removes the files.
   renameSync(draft, restoreMarkPath(state));

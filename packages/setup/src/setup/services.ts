@@ -3,16 +3,10 @@ import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
-import {
-  acquireInstanceLock,
-  AlreadyRunningError,
-  roleKey,
-  runProgram,
-  systemctl,
-} from '@muster/host';
+import { acquireInstanceLock, AlreadyRunningError, roleKey, systemctl } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { etcdService, installedEtcd, untestedWarning } from '@muster/servers';
-import { SetupError, waitFor } from './setup.ts';
+import { runOrThrow, SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 import { readSystemWarnings } from './system-warnings.ts';
 
@@ -60,7 +54,7 @@ export async function startMember(setup: Setup, { role, etcd }: Membership): Pro
   step('enabling the services');
   // A system extension has no installation script that could create the groups.
   if (existsSync('/usr/lib/sysusers.d/muster.conf'))
-    await runProgram('systemd-sysusers', 'muster.conf');
+    await runOrThrow('systemd-sysusers', 'muster.conf');
   const units =
     role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
   const warning = units.includes(etcdService) ? untestedWarning(await installedEtcd()) : null;
