@@ -13,9 +13,8 @@ import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
 import { OrderError } from './issuers.ts';
 import type { Issuers, OrderRequest } from './issuers.ts';
-import { begunOrder, failedOrder, mendedOrder } from './orders.ts';
-import { recordFor } from './outcomes.ts';
-import type { Attempt, Outcome } from './outcomes.ts';
+import { begunOrder, failedOrder, mendedOrder, recordFor } from './orders.ts';
+import type { Attempt, Outcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
 
 interface KeeperOptions {

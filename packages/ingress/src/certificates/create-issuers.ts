@@ -1,8 +1,9 @@
+import { randomBytes } from 'node:crypto';
+import { exchange } from '@muster/client';
 import type { Clock } from '@muster/core';
 import { createKey, createRouteAuthority, issueForHost, publicKeyOf } from '@muster/trust';
 import { thumbprintOf } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
-import { answersChallenge } from './challenge-probe.ts';
 import { checkChain } from './check-chain.ts';
 import type { Issuers } from './issuers.ts';
 
@@ -19,4 +20,20 @@ export function createIssuers(clock: Clock): Issuers {
     order: (request, signal) => orderCertificate({ ...request, clock, signal }),
     answersChallenge,
   };
+}
+
+/** See `Issuers.answersChallenge`. */
+async function answersChallenge(
+  host: string,
+  thumbprint: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const token = randomBytes(16).toString('hex');
+  try {
+    const url = new URL(`http://${host}/.well-known/acme-challenge/${token}`);
+    const { status, body } = await exchange(url, { limitMs: 5_000, signal });
+    return status === 200 && body.trimEnd() === `${token}.${thumbprint}`;
+  } catch {
+    return false;
+  }
 }

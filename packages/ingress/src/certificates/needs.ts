@@ -1,5 +1,5 @@
 import type { Credential } from '@muster/core';
-import type { RouteCertificate } from '@muster/core/routes';
+import type { RouteCertificate, RouteHost } from '@muster/core/routes';
 
 /**
  * Says why a host needs a certificate.
@@ -52,4 +52,17 @@ function isAboutToExpire({ notBefore, notAfter }: RouteCertificate, now: number)
 function isRecent(storedAt: number | undefined, lifeMs: number, now: number): boolean {
   const pauseMs = Math.max(lifeMs / 4, minRenewalPauseMs);
   return storedAt !== undefined && now < storedAt + pauseMs && now > storedAt - pauseMs / 10;
+}
+
+/**
+ * Returns from where the leader gets a host's certificate: `internal`, or the URL of an ACME
+ * directory. null: the host needs none, because no path of it asks for HTTPS.
+ * @param certificates - `Certificates=` of the proxy's unit
+ */
+export function certificateSourceOf(
+  { host, paths }: Pick<RouteHost, 'host' | 'paths'>,
+  certificates: string,
+): string | null {
+  if (paths.every(({ isPlain }) => isPlain)) return null;
+  return /(?:^|\.)(?:internal|test|localhost)$/.test(host) ? 'internal' : certificates;
 }

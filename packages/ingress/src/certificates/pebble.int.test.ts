@@ -14,7 +14,7 @@ import { freePort } from '@muster/registry/testing';
 import { createKey, issueThrowawayRoot } from '@muster/trust';
 import { thumbprintOf } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
-import { answersChallenge } from './challenge-probe.ts';
+import { answersChallenge } from './create-issuers.ts';
 import type { Issued } from './issuers.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'muster-pebble-'));

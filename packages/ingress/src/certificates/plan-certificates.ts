@@ -1,8 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core';
 import { certificateFinder, proxyCredentials } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
-import { certificateSourceOf } from './certificate-source.ts';
-import { needOf } from './needs.ts';
+import { certificateSourceOf, needOf } from './needs.ts';
 import type { Need } from './needs.ts';
 import { correctedOrder } from './orders.ts';
 

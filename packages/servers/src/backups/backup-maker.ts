@@ -32,7 +32,7 @@ export interface BackupTrees {
 }
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
-export interface Origin {
+interface Origin {
   readonly data: MemberData;
   readonly status: MemberStatus;
 }

@@ -7,7 +7,7 @@ import type { SavedBackup } from './backup-files.ts';
 import { lackOfRoom, openOrigin, packWithoutFiles } from './backup-maker.ts';
 import type { BackupParts } from './backup-maker.ts';
 
-export interface HourlyParts extends BackupParts {
+interface HourlyParts extends BackupParts {
   readonly isEnabled: () => boolean;
   /** undefined: the backups are off. */
   readonly report: (health: BackupHealth | undefined) => void;

@@ -10,8 +10,8 @@ import { createClock } from '../../../host/src/runtime/clock.ts';
 import { startDevEtcd } from './dev-etcd.ts';
 import type { DevEtcd } from './dev-etcd.ts';
 import { isHealthy } from './etcd-child.ts';
-import { identifyProcess, isRunning } from './process-identity.ts';
-import type { ProcessIdentity } from './process-identity.ts';
+import { identifyProcess, isRunning } from './orphan-process.ts';
+import type { ProcessIdentity } from './orphan-process.ts';
 import { startScript } from '../../../host/src/testing/test-process.ts';
 
 const clock = createClock();

@@ -26,7 +26,7 @@ export interface DevEtcd {
   readonly exited: Promise<void>;
 }
 
-export interface DevEtcdOptions {
+interface DevEtcdOptions {
   /** The state directory. etcd uses the subdirectory `etcd`, which only its owner may enter. */
   readonly directory: string;
   readonly clock: Clock;
@@ -64,7 +64,7 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   await untilHealthy(first, directory, clock);
   log.info({ directory, pid: first.pid }, 'etcd of this musterd answers');
   const stopping = new AbortController();
-  const exited = supervise({ first, launch, clock, log, signal: stopping.signal });
+  const exited = supervise(first, launch, options, stopping.signal);
   return {
     endpoint: `unix:${socket}`,
     stop: async () => {
@@ -106,17 +106,13 @@ function errorText(what: string, child: EtcdChild): string {
   return [`etcd ${what}; its last lines were:`, ...lines].join('\n  ');
 }
 
-interface Supervision {
-  readonly first: EtcdChild;
-  readonly launch: () => Promise<EtcdChild>;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly signal: AbortSignal;
-}
-
 /** Restarts etcd whenever it ends, with a growing delay. Stops it when the signal aborts. */
-async function supervise({ first, launch, clock, log, signal }: Supervision): Promise<void> {
-  let child = first;
+async function supervise(
+  child: EtcdChild,
+  launch: () => Promise<EtcdChild>,
+  { clock, log }: DevEtcdOptions,
+  signal: AbortSignal,
+): Promise<void> {
   let failures = 0;
   for (;;) {
     const startedAt = clock.monotonic();

@@ -1,8 +1,6 @@
-import { readlink, realpath, rm } from 'node:fs/promises';
+import { readFile, readlink, realpath, rm } from 'node:fs/promises';
 import type { Clock, Log } from '@muster/core';
-import { errorCode, readFileIfPresent, writeFileAtomically } from '@muster/host';
-import { identifyProcess, isRunning } from './process-identity.ts';
-import type { ProcessIdentity } from './process-identity.ts';
+import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 
 /** Records the process that uses a directory, so that the next musterd can stop it. */
 export async function recordProcess(path: string, pid: number): Promise<void> {
@@ -46,16 +44,40 @@ async function end(orphan: ProcessIdentity, clock: Clock): Promise<void> {
 }
 
 async function runsIn({ pid }: ProcessIdentity, directory: string): Promise<boolean> {
-  try {
-    return (await readlink(`/proc/${pid}/cwd`)) === (await realpath(directory));
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EACCES'].includes(errorCode(error))) return false;
-    throw error;
-  }
+  const isGone = unlessCode(['ENOENT', 'ESRCH', 'EACCES'], null);
+  const cwd = await readlink(`/proc/${pid}/cwd`).catch(isGone);
+  return cwd !== null && cwd === (await realpath(directory).catch(isGone));
 }
 
 /** Returns null if there is no valid record. etcd's own lock then still protects its data. */
 function parseIdentity(text: string | null): ProcessIdentity | null {
   const match = /^\{"pid":(\d+),"startTicks":(\d+)\}$/.exec(text ?? '');
   return match === null ? null : { pid: Number(match[1]), startTicks: Number(match[2]) };
+}
+
+/** Identifies a process within one boot. A pid is not enough, because the kernel reuses pids. */
+export interface ProcessIdentity {
+  readonly pid: number;
+  /** The start time in clock ticks since boot, from field 22 of proc_pid_stat(5). */
+  readonly startTicks: number;
+}
+
+/** Returns null if there is no such process, or if it is a zombie. */
+export async function identifyProcess(pid: number): Promise<ProcessIdentity | null> {
+  // The process may end between open and read, which gives ESRCH.
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(
+    unlessCode(['ENOENT', 'ESRCH'], null),
+  );
+  if (stat === null) return null;
+  // The process name in field 2 may contain blanks and brackets, so the last bracket ends it.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [state] = fields;
+  const startTicks = Number(fields[19]);
+  if (state === 'Z' || state === 'X' || !Number.isSafeInteger(startTicks)) return null;
+  return { pid, startTicks };
+}
+
+export async function isRunning(process: ProcessIdentity): Promise<boolean> {
+  const found = await identifyProcess(process.pid);
+  return found !== null && found.startTicks === process.startTicks;
 }

@@ -8,7 +8,7 @@ import { expiryOf } from '@muster/trust';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import type { MeasuredHealth } from './own-health.ts';
 
-export interface OwnServer {
+interface OwnServer {
   readonly machine: string;
   readonly address: string;
   readonly state: string;

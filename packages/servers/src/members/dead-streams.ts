@@ -14,7 +14,7 @@ const lookEveryMs = 100;
 const backlogMs = 1000;
 
 /** The bytes that the other side has not acknowledged, by the remote address of the connection. */
-export type DeadStreams = ReadonlyMap<string, number>;
+type DeadStreams = ReadonlyMap<string, number>;
 
 /** Returns the connections of peers to this machine's etcd on which the kernel retransmits. */
 export async function readDeadStreams(): Promise<DeadStreams> {

@@ -7,6 +7,15 @@ import { blockedWriteMs, readDeadStreams, untilNoneIsBlocked } from './dead-stre
 import { memberOf, planMembers, withoutOldReadiness } from './plan-members.ts';
 import type { SeenMember } from './plan-members.ts';
 
+export interface MemberChangesOptions {
+  readonly membership: Membership;
+  readonly admin: EtcdAdmin;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly isLeading: () => boolean;
+}
+
 const startLimitMs = 10 * 60_000;
 
 /** With these words etcd refuses a change that it will accept some seconds later. */
@@ -17,42 +26,19 @@ const tooEarly = /unhealthy cluster|in sync with leader|not enough started membe
  * so any leader can go on. If two act at once, etcd refuses the second change.
  */
 export class MemberChanges {
-  readonly #admin: EtcdAdmin;
-  readonly #registry: Registry;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #address: string;
-  readonly #isLeading: () => boolean;
+  readonly #options: MemberChangesOptions;
   /** When this process first saw each member, by id. */
   readonly #firstSeen = new Map<string, number>();
   #hasAskedWhoIsReady = false;
 
-  constructor({
-    admin,
-    registry,
-    clock,
-    log,
-    membership,
-    isLeading,
-  }: {
-    admin: EtcdAdmin;
-    registry: Registry;
-    clock: Clock;
-    log: Log;
-    membership: Membership;
-    isLeading: () => boolean;
-  }) {
-    this.#admin = admin;
-    this.#registry = registry;
-    this.#clock = clock;
-    this.#log = log;
-    this.#isLeading = isLeading;
-    this.#address = membership.address ?? '';
+  constructor(options: MemberChangesOptions) {
+    this.#options = options;
   }
 
   /** Makes at most one change. @returns false if it has to be called again soon */
   async step(before: Roster, signal: AbortSignal): Promise<boolean> {
-    const { members, roster: store } = this.#admin;
+    const { admin, log, isLeading } = this.#options;
+    const { members, roster: store } = admin;
     const seen = await this.#look(before);
     const roster = await store.read();
     // The members have to be those of this list of servers.
@@ -71,14 +57,13 @@ export class MemberChanges {
       await this.#untilRemovalCannotBlock(seen, signal);
       // The plan may be half a minute old by now.
       const now = await store.read();
-      if (signal.aborted || !this.#isLeading() || now.modRevision !== roster.modRevision)
-        return false;
+      if (signal.aborted || !isLeading() || now.modRevision !== roster.modRevision) return false;
       if (!isDeepStrictEqual(await this.#goingDown(now), goingDown)) return false;
     }
     try {
       if (step.type === 'add') await members.addLearner(step.peerUrl);
       else await members[step.type](step.id);
-      this.#log.info({ change: step.type, member: step.peerUrl }, 'changed the members of etcd');
+      log.info({ change: step.type, member: step.peerUrl }, 'changed the members of etcd');
     } catch (error) {
       if (!tooEarly.test(String(error))) throw error;
     }
@@ -88,28 +73,28 @@ export class MemberChanges {
   /** Only the streams of etcd's leader fill up, and this machine can see only those of its own member. */
   async #untilRemovalCannotBlock(seen: readonly SeenMember[], signal: AbortSignal): Promise<void> {
     if ((await readDeadStreams()).size === 0) return;
-    const { maintenance } = this.#admin;
-    const own = memberOf({ address: this.#address }, seen);
+    const { admin, membership, clock, log } = this.#options;
+    const own = memberOf({ address: membership.address ?? '' }, seen);
     if (own?.clientUrl == null || !own.answers) return;
-    const status = await maintenance.status(own.clientUrl);
+    const status = await admin.maintenance.status(own.clientUrl);
     const voters = seen.filter((each) => !each.isLearner && each.answers && each.goesDown !== true);
     const leader = seen.find(({ id }) => id === status.leader);
     // If the own member cannot lead, any new leader helps, because its buffers are nearly empty.
     const heir = voters.includes(own) ? own : voters.find((each) => each !== leader);
     if (leader?.clientUrl != null && heir !== undefined && heir !== leader) {
-      await maintenance
+      await admin.maintenance
         .resign(leader.clientUrl, heir.id)
         .catch((err: unknown) =>
-          this.#log.warn({ err }, 'cannot change the leader of etcd before a removal'),
+          log.warn({ err }, 'cannot change the leader of etcd before a removal'),
         );
-      await this.#clock.sleep(blockedWriteMs, signal);
+      await clock.sleep(blockedWriteMs, signal);
     }
-    const etcd = { read: readDeadStreams, write: () => this.#admin.roster.writeNothing() };
-    await untilNoneIsBlocked(etcd, this.#clock, signal);
+    const etcd = { read: readDeadStreams, write: () => admin.roster.writeNothing() };
+    await untilNoneIsBlocked(etcd, clock, signal);
   }
 
   async #goingDown({ servers, turn }: Roster): Promise<Server[]> {
-    const { machines, maintenance } = (await this.#registry.units.cluster()).snapshot();
+    const { machines, maintenance } = (await this.#options.registry.units.cluster()).snapshot();
     return servers.filter(
       ({ machine }) =>
         machine === turnHolder(turn) ||
@@ -120,8 +105,8 @@ export class MemberChanges {
 
   async #look(roster: Roster): Promise<SeenMember[]> {
     const goingDown = await this.#goingDown(roster);
-    const { members } = this.#admin;
-    const now = this.#clock.monotonic();
+    const { members } = this.#options.admin;
+    const now = this.#options.clock.monotonic();
     return Promise.all(
       (await members.list()).map(async (member) => {
         const since = this.#firstSeen.get(member.id) ?? now;

@@ -11,7 +11,7 @@ export interface SeenMember extends RaftMember {
   readonly isOverdue: boolean;
 }
 
-export type MemberStep =
+type MemberStep =
   | { readonly type: 'publish'; readonly servers: readonly Server[] }
   | { readonly type: 'add'; readonly peerUrl: string }
   | { readonly type: 'promote' | 'remove'; readonly id: string; readonly peerUrl: string }

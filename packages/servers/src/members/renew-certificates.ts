@@ -1,15 +1,15 @@
+import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { renewCertificate } from '@muster/client';
-import { ConflictError } from '@muster/core';
 import type { AccessRegistry, Authority } from '@muster/core';
+import { ConflictError } from '@muster/core';
 import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { backdate, beginningOf, isImprovement, isRenewalDue } from '@muster/trust';
+import { backdate, beginningOf, fingerprintOf, isImprovement, isRenewalDue } from '@muster/trust';
 import { LocalEtcd } from './local-etcd.ts';
 import { saveCertificates } from './own-certificates.ts';
-import { findAuthority } from './stored-authority.ts';
 
-export interface Renewal {
+interface Renewal {
   readonly state: string;
   readonly membership: Pick<Membership, 'role' | 'etcd'>;
   /** The URLs of the servers' APIs. */
@@ -86,4 +86,36 @@ async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<Auth
   if (membership.etcd !== null) return (await access.authorities())?.[use] ?? null;
   const etcd = new LocalEtcd(state);
   return etcd.hasData() ? findAuthority(etcd.database, ca) : null;
+}
+
+/** A private key as it stands in a JSON text. Those of the authorities have 250 characters. */
+const keyInJson = /-----BEGIN PRIVATE KEY-----[\w+/=\\]{1,400}-----END PRIVATE KEY-----/g;
+const overlap = 500;
+
+/**
+ * Finds the private key of an authority in etcd's database file, for a server that etcd does not let
+ * in. It relies only on etcd storing values as they are, so etcd may be running.
+ * @param cert - the authority's certificate
+ * @returns null if the file does not have the key
+ */
+async function findAuthority(database: string, cert: string): Promise<Authority | null> {
+  const fingerprint = fingerprintOf(cert);
+  let text = '';
+  for await (const chunk of createReadStream(database, 'latin1')) {
+    text = text.slice(-overlap) + String(chunk);
+    for (const [found] of text.matchAll(keyInJson)) {
+      const key = found.replaceAll('\\n', '\n');
+      if (fingerprintOrNull(key) === fingerprint) return { cert, key };
+    }
+  }
+  return null;
+}
+
+/** A unit file may contain anything that looks like a key. */
+function fingerprintOrNull(key: string): string | null {
+  try {
+    return fingerprintOf(key);
+  } catch {
+    return null;
+  }
 }

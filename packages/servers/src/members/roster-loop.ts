@@ -1,8 +1,7 @@
 import { ReconcileLoop, warnOnce } from '@muster/core';
-import type { Clock, Log } from '@muster/core';
-import type { Membership } from '@muster/host';
 import { isPermissionDenied } from '@muster/registry';
-import type { EtcdAdmin, Registry, Roster, Watch } from '@muster/registry';
+import type { Roster, Watch } from '@muster/registry';
+import type { MemberChangesOptions } from './member-changes.ts';
 import { serveDepartures } from './departures.ts';
 import { LocalEtcd } from './local-etcd.ts';
 import { MemberChanges } from './member-changes.ts';
@@ -10,14 +9,8 @@ import { tendOwnMember } from './own-member.ts';
 import { endpointAddresses, memberOf } from './plan-members.ts';
 import { WorkerRoles } from './worker-roles.ts';
 
-interface RosterLoopOptions {
-  readonly membership: Membership;
+interface RosterLoopOptions extends MemberChangesOptions {
   readonly state: string;
-  readonly admin: EtcdAdmin;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly isLeading: () => boolean;
   /** Is called whenever etcd does not let this machine read, or it is being taken out. */
   readonly onDenied: () => void;
   /** Is called with the addresses that this machine has to use. */

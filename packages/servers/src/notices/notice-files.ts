@@ -8,7 +8,7 @@ import { openNotice } from './signed-notice.ts';
 export type OpenNotice = Notice & { readonly signed: SignedNotice };
 
 /** Keeps one notice on disk. */
-export class NoticeFile {
+class NoticeFile {
   readonly #file: StateFile<SignedNotice>;
   readonly #state: string;
 

@@ -8,7 +8,7 @@ import { saysTheSame } from './follow-notices.ts';
 import type { OpenNotice } from './notice-files.ts';
 
 /** One round of calls. */
-export interface Round {
+interface Round {
   readonly notice: OpenNotice;
   /** The machines that are not back. null: this server does not lead, so it only looks. */
   readonly absent: readonly string[] | null;
@@ -17,7 +17,7 @@ export interface Round {
   readonly holders: ReadonlyMap<string, Holder>;
 }
 
-export interface NoticeCalls {
+interface NoticeCalls {
   readonly ask: (address: string) => Promise<MachineAnswer | 'older' | null>;
   readonly send: (address: string, notice: OpenNotice) => Promise<NoticeOutcome | null>;
 }

@@ -2,7 +2,7 @@ import type { Clock, Log } from '@muster/core';
 import type { Membership } from '@muster/host';
 import { isOwnAddress, lostAddressProblem, memberAddress, readAddress } from '@muster/host';
 
-export interface AddressWatch {
+interface AddressWatch {
   /** The address with which the machine has joined. */
   readonly address: string;
   readonly clock: Clock;

@@ -17,18 +17,14 @@ export interface Rejoin {
   };
 }
 
-export type RejoinVerdict =
+type RejoinVerdict =
   { readonly type: 'free' } | { readonly type: 'ask' | 'refused'; readonly reason: string };
-
-/** Whether muster has restored the other store since this machine's own began. */
-function isNewRestore({ restore, own }: Pick<Rejoin, 'restore' | 'own'>): boolean {
-  return restore !== null && restore.firstRevision > (own.restore?.firstRevision ?? 0);
-}
 
 /** Decides whether the machine gives up its own store. Pure. */
 export function judgeRejoin(rejoin: Rejoin): RejoinVerdict {
   const { server, restore, own } = rejoin;
-  const isRestored = restore !== null && isNewRestore(rejoin);
+  // Whether muster has restored the server's store later than the store of this machine.
+  const isRestored = restore !== null && restore.firstRevision > (own.restore?.firstRevision ?? 0);
   if (own.revision > (isRestored ? restore.firstRevision : rejoin.revision))
     return { type: 'refused', reason: newerDataProblem(server) };
   if (own.isStoreWorking) return { type: 'ask', reason: twoClusters(server) };

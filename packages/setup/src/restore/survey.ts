@@ -6,7 +6,7 @@ import type { EtcdAdmin } from '@muster/registry';
 import { askMachines, readEtcdOptions, worksForMs } from '@muster/servers';
 import type { Report, Survey } from './judge-restore.ts';
 
-export interface SurveyOptions {
+interface SurveyOptions {
   /** A state directory with the certificates of a server of the cluster. */
   readonly certificates: string;
   readonly prefix: string;

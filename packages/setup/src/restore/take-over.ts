@@ -10,7 +10,7 @@ import { etcdUserOf, firstHolder, issue, publicKeyOf, serverUrl } from '@muster/
 import type { NewServer, StagedData } from './stage-data.ts';
 
 /** The certificates of the new server, and their record. */
-export interface ServerIdentity {
+interface ServerIdentity {
   readonly holder: Holder;
   readonly key: string;
   readonly credentials: Credentials;
@@ -73,7 +73,7 @@ export function unawareWorkers(
   );
 }
 
-export interface TakeOver {
+interface TakeOver {
   readonly restore: Omit<Restore, 'modRevision'>;
   readonly server: NewServer;
   readonly holder: Holder;

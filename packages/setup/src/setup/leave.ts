@@ -2,13 +2,16 @@ import { existsSync } from 'node:fs';
 import { createApiClient, UnreachableError } from '@muster/client';
 import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
+import { turnHolder } from '@muster/core/recovery';
 import { isOwnAddress, readApiTls, tlsPaths, urlOf, writeMembership } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { removeNames, removeStore, storeDirectory, storedTrees } from '@muster/provision';
+import type { EtcdAdmin, Roster } from '@muster/registry';
 import { isPermissionDenied } from '@muster/registry';
-import type { Roster } from '@muster/registry';
 import { LocalEtcd, memberOf, readEtcdOptions, retireBackups } from '@muster/servers';
 import { serverName } from '@muster/trust';
+import { SetupError, waitFor } from './setup.ts';
+import type { Setup } from './setup.ts';
 import { connect } from './connection.ts';
 import type { Connection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
@@ -24,9 +27,6 @@ import {
   removeUnits,
 } from './local-state.ts';
 import { disableServices, stopMusterd } from './services.ts';
-import { SetupError, waitFor } from './setup.ts';
-import type { Setup } from './setup.ts';
-import { untilNoTurn } from './until-no-turn.ts';
 
 const forcedDrainMs = 60_000;
 
@@ -289,4 +289,24 @@ async function untilReleased(
     roster.read().then(({ departures }) => !departures.has(machine), isPermissionDenied),
   );
   return 'released';
+}
+
+/**
+ * Waits until no server maintains its member of etcd. The caller has written its departure, beside
+ * which no further turn is given.
+ * @param except - a machine whose turn does not count
+ */
+function untilNoTurn(
+  setup: Setup,
+  roster: Pick<EtcdAdmin['roster'], 'read'>,
+  except: string | null,
+): Promise<void> {
+  const hint = 'start musterd there, or forget that machine, and run this command again';
+  const wait = { what: 'the maintenance of etcd', hint, limitMs: 180_000 };
+  return waitFor(setup, wait, async () => {
+    const { turn, servers } = await roster.read();
+    const holder = servers.find(({ machine }) => machine === turnHolder(turn));
+    if (holder === undefined || holder.machine === except) return true;
+    throw new SetupError(`${holder.hostname} has the turn`);
+  });
 }

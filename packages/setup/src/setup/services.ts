@@ -1,14 +1,20 @@
+import { readFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
-import { acquireInstanceLock, AlreadyRunningError, roleKey, systemctl } from '@muster/host';
+import {
+  acquireInstanceLock,
+  AlreadyRunningError,
+  roleKey,
+  systemctl,
+  systemdVersionIn,
+} from '@muster/host';
 import type { Membership } from '@muster/host';
 import { etcdService, installedEtcd, untestedWarning } from '@muster/servers';
 import { runOrThrow, SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
-import { readSystemWarnings } from './system-warnings.ts';
 
 export const musterdService = 'musterd.service';
 const hint = 'see journalctl -u musterd, and run this command again';
@@ -87,4 +93,24 @@ export function localApi({ config }: Setup): ApiClient {
   const socket = config.api.listen.find((address) => address.type === 'unix');
   const path = socket?.path ?? join(config.runtime, 'muster.sock');
   return createApiClient({ endpoint: `unix:${path}`, timeoutMs: 5000 });
+}
+
+/** The first systemd that looks for `LoadCredential=NAME` in /run/credstore. */
+const credstoreVersion = 251;
+
+/** Returns what will not work on this machine as the manual says. */
+async function readSystemWarnings(): Promise<string[]> {
+  const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
+  return systemWarnings(await read('/proc/1/maps'), await read('/sys/fs/selinux/enforce'));
+}
+
+/** The arguments are the contents of /proc/1/maps and /sys/fs/selinux/enforce. */
+export function systemWarnings(maps: string, enforce: string): string[] {
+  const version = systemdVersionIn(maps) ?? credstoreVersion;
+  return [
+    version < credstoreVersion &&
+      `systemd ${version} skips LoadCredential=NAME without an error: write LoadCredential=NAME:/run/credstore/NAME for units that may run here`,
+    enforce.trim() === '1' &&
+      'SELinux is enforcing, and muster has no policy module: Check=exec, and "musterctl run" without a terminal, will probably be denied here',
+  ].filter((warning) => warning !== false);
 }

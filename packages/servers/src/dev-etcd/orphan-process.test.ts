@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { identifyProcess, isRunning } from './process-identity.ts';
+import { identifyProcess, isRunning } from './orphan-process.ts';
 
 test('a process is identified by pid and start time until it ends', async () => {
   const child = spawn('sleep', ['60'], { stdio: 'ignore', argv0: 'a) (name' });

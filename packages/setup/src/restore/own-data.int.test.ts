@@ -9,7 +9,7 @@ import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { startChild } from './private-etcd.ts';
 import type { Child, Workplace } from './private-etcd.ts';
-import { replayLog } from './replay-log.ts';
+import { replayLog } from './own-data.ts';
 
 jest.setTimeout(120_000);
 

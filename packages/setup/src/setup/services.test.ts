@@ -1,4 +1,4 @@
-import { systemWarnings } from './system-warnings.ts';
+import { systemWarnings } from './services.ts';
 
 const maps = (version: number): string =>
   `7f00 r-xp /usr/lib/systemd/libsystemd-shared-${version}.so`;
