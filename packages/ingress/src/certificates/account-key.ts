@@ -1,6 +1,6 @@
 import { createHash, createPublicKey, sign } from 'node:crypto';
 
-/** The members are in the order that RFC 7638 demands. */
+/** Returns the public key as a JWK, with its fields in the order that RFC 7638 demands. */
 function publicJwkOf(key: string): object {
   const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' });
   return { crv, kty, x, y };

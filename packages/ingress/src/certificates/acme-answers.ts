@@ -3,7 +3,7 @@ import { parseRecord } from '@muster/core';
 import type { Fields } from '@muster/core';
 import { OrderError } from './issuers.ts';
 
-/** @throws {OrderError} */
+/** Parses the JSON body of a response from the CA. @throws {OrderError} if it is malformed */
 export function readAnswer<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
   const parsed = parseRecord(body, read);
   if (parsed.type === 'parsed') return parsed.record;
@@ -15,7 +15,7 @@ export function hasValue(f: Fields, name: string): boolean {
   return f.has(name) && !f.isNull(name);
 }
 
-/** Returns the field `error` of an order or a challenge as a phrase. */
+/** Returns the field `error` of an ACME order or challenge as text for a message. */
 export function errorIn(f: Fields): string | undefined {
   return hasValue(f, 'error') ? readProblem(f.object('error')).phrase : undefined;
 }
@@ -31,7 +31,7 @@ function readProblem(f: Fields): { readonly type: string | undefined; readonly p
   return { type, phrase: phrases.join('; ') };
 }
 
-/** Returns the error for an answer whose status is no success. */
+/** Converts an HTTP error response of the CA to an `OrderError`. */
 export function refusalOf(answer: Answer, now: number): OrderError {
   const { status, body } = answer;
   const parsed = parseRecord(body, readProblem);

@@ -9,8 +9,8 @@ import { OrderError } from './issuers.ts';
 import type { Issued } from './issuers.ts';
 
 /**
- * Gets a certificate with a new key for one host, as in RFC 8555. Proxies answer every challenge, so
- * nothing has to be prepared. It asks for no profile and no lifetime, and takes the CA's defaults.
+ * Orders a certificate with a new key for one host (RFC 8555). The proxies answer every challenge,
+ * so nothing has to be prepared. The CA's default profile and lifetime apply.
  * @throws {OrderError}
  */
 export async function orderCertificate(options: AcmeOptions): Promise<Issued> {
@@ -39,7 +39,7 @@ async function carryOut(requests: AcmeRequests, host: string): Promise<Issued> {
     answer = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
       if (!(error instanceof OrderError)) throw error;
       if (!error.facts.isTransient && !error.facts.isNotFound) throw error;
-      // Perhaps only the answer was lost, and the certificate exists.
+      // Read the order again: only the response may have been lost, and the certificate may exist.
       await requests.pauseOrThrow(error, 1);
       const present = await requests.read(url);
       return statusOf(present) === 'ready' ? requests.post(finalize, { csr }) : present;
@@ -69,7 +69,7 @@ async function authorize(requests: AcmeRequests, url: string): Promise<void> {
     let polls = 0;
     do {
       polls += 1;
-      // A CA may go on trying for longer than an order lasts (RFC 8555, section 8.2).
+      // The CA may retry for longer than we wait (RFC 8555, section 8.2), so note its last error.
       const soFar = challenge(errorIn);
       await requests.pauseAfter(answer, polls).catch((error: unknown) => {
         throw soFar === undefined ? error : notValidated(soFar);

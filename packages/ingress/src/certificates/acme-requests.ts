@@ -21,7 +21,7 @@ const maxBadNonces = 20;
 const maxRepeats = 3;
 const untrustedCodes = /^(?:UNABLE_TO_(?:VERIFY|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO_SELF_SIGNED)/;
 
-/** Makes the requests of one order, within its time limit. All methods throw {OrderError}. */
+/** Makes the requests of one ACME order, within its timeout. All methods throw `OrderError`. */
 export class AcmeRequests {
   readonly #options: AcmeOptions;
   readonly #endsAt: number;
@@ -58,7 +58,7 @@ export class AcmeRequests {
     return urls.order;
   }
 
-  /** Repeats the request only if the CA refuses its nonce. */
+  /** Sends a signed request, and retries it only if the CA rejects its nonce. */
   async post(url: string, content: object | null): Promise<Answer> {
     for (let refused = 0; ; refused += 1) {
       if (this.#nonce === null) await this.#send('HEAD', this.#nonceUrl);
@@ -79,8 +79,8 @@ export class AcmeRequests {
   }
 
   /**
-   * Also repeats the request if the CA is busy or does not answer, so it may arrive twice. A CA that
-   * reads from replicas may not know a URL yet that it has just named.
+   * Like `post`, but also retries if the CA is busy or does not respond, so the request may arrive
+   * twice. It retries a 404 too, because a replica of the CA may not know a new URL yet.
    */
   ask(url: string, content: object | null): Promise<Answer> {
     return this.#repeating(() => this.post(url, content), true);
@@ -90,13 +90,13 @@ export class AcmeRequests {
     return this.ask(url, null);
   }
 
-  /** Waits before a resource is read again, at least as long as its last answer has asked. */
+  /** Waits before the next poll of a resource, at least as long as its `Retry-After` demands. */
   pauseAfter(answer: Answer, polls: number): Promise<void> {
     const retryAfterMs = retryAfterOf(answer, this.#options.clock.now());
     return this.pauseOrThrow(tooSlow(retryAfterMs), polls);
   }
 
-  /** Waits before another try, or throws the error if the order has not that much time left. */
+  /** Waits before a retry, or throws `error` if the order would time out meanwhile. */
   async pauseOrThrow(error: OrderError, tries: number): Promise<void> {
     const { clock, signal } = this.#options;
     const ms = Math.max(error.facts.retryAfterMs ?? 0, backoffMs(tries, 1000, 5000));
@@ -104,7 +104,7 @@ export class AcmeRequests {
     await clock.sleep(ms, signal);
   }
 
-  /** Only for requests that may be made twice. */
+  /** Retries after transient errors. Use it only for requests that are safe to send twice. */
   async #repeating(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
     for (let tries = 1; ; tries += 1) {
       try {

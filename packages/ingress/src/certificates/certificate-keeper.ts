@@ -21,7 +21,7 @@ interface KeeperOptions {
   readonly issuers: Issuers;
   readonly clock: Clock;
   readonly log: Log;
-  /** Aborts when musterd stops. Only this ends an order that is under way. */
+  /** Aborts when musterd stops. Only this cancels a running order; losing leadership does not. */
   readonly stopSignal: AbortSignal;
 }
 
@@ -37,14 +37,14 @@ const probeMs = 60_000;
 const maxProbes = 20;
 
 /**
- * Gets and renews the certificates of routes while this musterd leads. Even a short outage of etcd
- * ends a leadership. So an order goes on without it, and its outcome stays in memory, to be stored if
- * this musterd leads again.
+ * Obtains and renews the certificates of routes while this musterd leads. Even a short outage of
+ * etcd ends a leadership, so a running order continues without it. Its outcome stays in memory, and
+ * is stored if this musterd leads again.
  */
 export class CertificateKeeper {
   readonly #options: KeeperOptions;
   readonly #outcomes = new Set<Outcome>();
-  /** host → boot-clock ms at which its challenge path was last asked */
+  /** When the ACME challenge path of each host was last probed, in boot-clock ms. */
   readonly #probedAt = new Map<string, number>();
   #isOrdering = false;
   #proxyName = '';
@@ -73,7 +73,7 @@ export class CertificateKeeper {
       pass: async () => {
         let snapshot = access.view.snapshot();
         while (!signal.aborted && (await this.#step(access, snapshot, signal))) {
-          // Either the write or the one that it conflicts with has a later revision.
+          // Wait until the view has the write, or the one that it conflicted with.
           if (!signal.aborted) await access.view.atLeast(snapshot.revision + 1, catchUpMs);
           snapshot = access.view.snapshot();
         }
@@ -88,7 +88,7 @@ export class CertificateKeeper {
     ending.unlink();
   }
 
-  /** Does the first thing that is to do. Returns whether it has tried to write. */
+  /** Does the most urgent pending task. Returns whether it has tried to write to etcd. */
   async #step(access: Access, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
     const proxy = isHeld(snapshot.restore) ? null : this.#findProxy(snapshot);
@@ -116,7 +116,7 @@ export class CertificateKeeper {
     return true;
   }
 
-  /** Looks at all units only while it knows no launched proxy. */
+  /** Finds the proxy's unit. It scans all units only if the last one found is not launched. */
   #findProxy(snapshot: ClusterSnapshot): ReturnType<typeof findProxy> {
     const known = findProxy(snapshot, [this.#proxyName]);
     const proxy = known?.unit.desiredState === 'launched' ? known : findProxy(snapshot);
@@ -124,7 +124,7 @@ export class CertificateKeeper {
     return proxy;
   }
 
-  /** Signing costs nothing, so no time is stored first, and the next leader does not have to wait. */
+  /** Issues from the internal CA. That has no rate limit, so no retry time is stored beforehand. */
   async #issueInternal(access: Access, attempt: Attempt): Promise<void> {
     const { issuers } = this.#options;
     let outcome: Outcome;
@@ -140,7 +140,7 @@ export class CertificateKeeper {
     await this.#store(access, outcome, attempt.route);
   }
 
-  /** Returns the account's key. null: `acme` had to be written, and proxies do not have it yet. */
+  /** Returns the ACME account key, or null if the account first had to be published to proxies. */
   async #publishAccount({ view, leadership }: Access, directory: string): Promise<string | null> {
     const { issuers } = this.#options;
     const { acme } = view.snapshot();
@@ -172,7 +172,7 @@ export class CertificateKeeper {
     const { issuers, clock, log, stopSignal } = this.#options;
     const { host, accountKey } = request;
     log.info({ host, source: attempt.source }, 'ordering a certificate');
-    // The leader may be unable to reach the public address, so the CA is asked in any case.
+    // Order even if the probe fails, because only the leader may be unable to reach the host.
     const answers =
       attempt.route.order?.challengePath === 'mended' ||
       issuers.answersChallenge(host, issuers.thumbprintOf(accountKey), stopSignal);
@@ -184,7 +184,7 @@ export class CertificateKeeper {
     }
   }
 
-  /** A key that is damaged, or that etcd's user may not read, is shown to users. An outage is thrown. */
+  /** Turns a local error, such as a damaged key, into a failed outcome. Rethrows etcd outages. */
   #ownFailure(attempt: Attempt, error: unknown): Outcome {
     if (error instanceof StoreUnavailableError && !isPermissionDenied(error)) throw error;
     return this.#failure(attempt, error, false);
@@ -197,7 +197,7 @@ export class CertificateKeeper {
     return { ...attempt, type: 'failed', order };
   }
 
-  /** Returns false if the record or the leader has changed. */
+  /** Stores an outcome in etcd. Returns false if the route's record or the leader has changed. */
   async #store(access: Access, outcome: Outcome, route: RouteHost): Promise<boolean> {
     const { clock, log } = this.#options;
     const { host } = route;
@@ -220,7 +220,7 @@ export class CertificateKeeper {
     return isStored;
   }
 
-  /** Returns whether a host has begun to answer. */
+  /** Probes hosts with a broken challenge path. Returns whether one of them works again. */
   async #probe(
     access: Access,
     { routes, thumbprint }: { readonly routes: readonly RouteHost[]; readonly thumbprint: string },

@@ -3,8 +3,8 @@ import { OrderError } from './issuers.ts';
 import type { Issued } from './issuers.ts';
 
 /**
- * Checks that a chain fits the key and the host. Only its certificates get into the result. Their
- * times are not judged, because this machine's clock may be the wrong one.
+ * Checks that a PEM chain matches the key and the host. Any text between its certificates is
+ * dropped. Their validity is not compared with the current time, as the local clock may be wrong.
  * @throws {OrderError}
  */
 export function checkChain(

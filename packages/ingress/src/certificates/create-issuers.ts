@@ -22,7 +22,7 @@ export function createIssuers(clock: Clock): Issuers {
   };
 }
 
-/** See `Issuers.answersChallenge`. */
+/** Requests a random ACME challenge from the host, and checks the response as a CA would. */
 async function answersChallenge(
   host: string,
   thumbprint: string,

@@ -12,24 +12,24 @@ export interface OrderRequest {
   readonly host: string;
 }
 
-/** All that `CertificateKeeper` needs of cryptography and the network. The simulation replaces it. */
+/** The cryptography and network calls that obtain certificates. The simulation replaces them. */
 export interface Issuers {
   createAuthority(): Promise<Authority>;
   issueInternal(authority: Authority, host: string): Promise<Issued>;
   createAccountKey(): string;
   thumbprintOf(accountKey: string): string;
-  /** Asks an ACME CA, and ends within a few minutes. The message of its error is shown to users. */
+  /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */
   order(request: OrderRequest, signal: AbortSignal): Promise<Issued>;
-  /** Whether the host answers a challenge as a CA expects. Ends within seconds, and never rejects. */
+  /** Whether the host responds to a challenge as a CA expects. Takes seconds, and never rejects. */
   answersChallenge(host: string, thumbprint: string, signal: AbortSignal): Promise<boolean>;
 }
 
 interface OrderErrorFacts {
   /** The type of an ACME problem without its prefix, such as `badNonce`. */
   readonly type?: string | undefined;
-  /** The CA has asked for a pause. 0: it has not said for how long. */
+  /** The delay that the CA demands before a retry. 0 means a rate limit without a stated delay. */
   readonly retryAfterMs?: number | undefined;
-  /** The CA has not answered, or had a fault of its own. It may have carried out the request. */
+  /** The CA has not responded, or had a server error. It may have carried out the request. */
   readonly isTransient?: boolean;
   readonly isNotFound?: boolean;
 }

@@ -14,9 +14,9 @@ const minRenewalPauseMs = 60_000;
 const maxOwnMarginMs = 14 * 24 * 3600_000;
 
 interface HostCertificates {
-  /** The one that proxies use. It may be an operator's own. */
+  /** The certificate that the proxies serve. It may be one that the operator has supplied. */
   readonly served: RouteCertificate | undefined;
-  /** `route-acme.HOST` */
+  /** The credential `route-acme.HOST`, which has the certificate that muster obtained. */
   readonly issued: Credential | undefined;
 }
 
@@ -29,7 +29,7 @@ export function needOf(
   if (served?.source === 'own' && !isAboutToExpire(served, now)) return null;
   if (issued?.certificate?.source !== source) return 'missing';
   const { notBefore, notAfter } = issued.certificate;
-  // The internal CA has signed it with a clock that was ahead.
+  // A certificate of the internal CA that is not valid yet was signed with a clock that was ahead.
   if (source === 'internal' && now < notBefore) return 'missing';
   const lifeMs = notAfter - notBefore;
   if (isRecent(issued.origin.at, lifeMs, now)) return null;
@@ -39,15 +39,16 @@ export function needOf(
   return leftMs <= lifeMs / 2 ? 'optional' : null;
 }
 
-/** The operator's own tool has missed its time by then, and a successor has to be ready. */
+/** Whether an operator's certificate is so close to expiry that muster prepares a replacement. */
 function isAboutToExpire({ notBefore, notAfter }: RouteCertificate, now: number): boolean {
   return notAfter - now <= Math.min((notAfter - notBefore) / 6, maxOwnMarginMs);
 }
 
 /**
- * To a clock that is ahead, each new certificate seems old. So none is renewed within a quarter of
- * its lifetime after it was stored, which even with six days keeps below five in a week. A time far
- * in the future is from such a clock, and must not delay the renewal once the clock is right.
+ * Whether the certificate was stored too recently to be renewed. If the clock is ahead, each new
+ * one seems old, so none is renewed within a quarter of its lifetime. Even with a lifetime of six
+ * days, that means fewer than five a week. A `storedAt` far in the future comes from such a clock,
+ * and must not delay the renewal once the clock is right.
  */
 function isRecent(storedAt: number | undefined, lifeMs: number, now: number): boolean {
   const pauseMs = Math.max(lifeMs / 4, minRenewalPauseMs);
@@ -55,8 +56,8 @@ function isRecent(storedAt: number | undefined, lifeMs: number, now: number): bo
 }
 
 /**
- * Returns from where the leader gets a host's certificate: `internal`, or the URL of an ACME
- * directory. null: the host needs none, because no path of it asks for HTTPS.
+ * Returns the source of a host's certificate: `internal`, or the URL of an ACME directory. Returns
+ * null if the host needs none, because none of its paths uses HTTPS.
  * @param certificates - `Certificates=` of the proxy's unit
  */
 export function certificateSourceOf(

@@ -10,18 +10,18 @@ import type { Issued } from './issuers.ts';
 const hourMs = 3600_000;
 const firstPauseMs = hourMs / 4;
 const maxPauseMs = 6 * hourMs;
-/** The longest of Let's Encrypt's limits counts a week. */
+/** Caps `Retry-After`. The longest rate limit of Let's Encrypt spans a week. */
 const maxRetryAfterMs = 7 * 24 * hourMs;
 const maxProblemLength = 600;
 
 interface Failure {
   readonly message: string;
-  /** As in `OrderError`. */
+  /** The delay that the CA demands before a retry, as in `OrderError`. */
   readonly retryAfterMs: number | undefined;
   readonly isPathBroken: boolean;
 }
 
-/** Returns what is stored before the CA is asked. */
+/** Returns the order to store before the CA is contacted. It already has the next retry time. */
 export function begunOrder(
   last: CertificateOrder | undefined,
   source: string,
@@ -46,25 +46,26 @@ export function failedOrder(
 }
 
 /**
- * Brings the next attempt forward. That attempt counts like any other, and is followed by a whole
- * pause. So there are at most four in an hour, and Let's Encrypt allows five to fail.
+ * Makes the retry due now, because the challenge path works again. That attempt counts like any
+ * other, and is followed by a full backoff. So there are at most four in an hour, and Let's Encrypt
+ * allows five to fail.
  */
 export function mendedOrder(order: CertificateOrder, now: number): CertificateOrder {
   return { ...order, nextAt: Math.min(order.nextAt, now), challengePath: 'mended' };
 }
 
-/** Shortens a pause that only a clock that was ahead can have stored. null: it is plausible. */
+/** Shortens a retry delay that was stored by a clock that was ahead. Null if it is plausible. */
 export function correctedOrder(order: CertificateOrder, now: number): CertificateOrder | null {
   const longestMs = (order.isLimited ? maxRetryAfterMs : maxPauseMs) + hourMs;
   return order.nextAt > now + longestMs ? { ...order, nextAt: now + firstPauseMs } : null;
 }
 
 export interface Attempt {
-  /** The record that the attempt was decided from. */
+  /** The route's record at the time when the attempt was planned. */
   readonly route: RouteHost;
   readonly source: string;
   readonly begun: CertificateOrder;
-  /** Mod revision of the credential that it replaces. 0: there is none. */
+  /** The mod revision of the credential that the new certificate replaces, or 0 for none. */
   readonly replaces: Revision;
 }
 
@@ -75,7 +76,7 @@ export type Outcome = Attempt &
   );
 
 /**
- * Returns the present record with which an outcome is stored. null: it is of no use any more.
+ * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
 export function recordFor(

@@ -19,17 +19,17 @@ interface HostNeed {
 }
 
 export interface CertificatePlan {
-  /** Records whose order no longer fits, as they have to be stored. */
+  /** Updated route records whose stored order was obsolete or had an implausible retry time. */
   readonly corrections: readonly RouteHost[];
   /** Hosts that get a certificate of the internal CA now. */
   readonly internal: readonly RouteHost[];
-  /** Hosts whose turn at the ACME CA has come, in order. The first may have to write `acme` instead. */
+  /** Hosts that are due for an ACME order, by priority. The account may have to be stored first. */
   readonly orders: readonly RouteHost[];
-  /** Hosts whose next attempt comes sooner if they begin to answer challenges. */
+  /** Hosts with a broken challenge path, which are retried early once the path works. */
   readonly probes: readonly RouteHost[];
 }
 
-/** Optional renewals go before those that cause them, or nothing would be left to cause them. */
+/** The priority of needs. Optional renewals go first, as they run only while others are pending. */
 const ranks: readonly (Need | null)[] = ['missing', 'optional', 'urgent', 'due'];
 
 /** @param now - in ms since the epoch */
@@ -75,7 +75,7 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
   });
 }
 
-/** An order outlasts its need until its pause is over, so a route that comes and goes gains nothing. */
+/** Returns the order to keep. It stays until its retry time, so a re-added route still waits. */
 function fittingOrder(
   { route: { order }, source, need }: HostNeed,
   now: number,
@@ -85,7 +85,7 @@ function fittingOrder(
   return correctedOrder(order, now) ?? order;
 }
 
-/** The CA may ask any entry machine, also one whose proxy has not reported yet. */
+/** Tells how many entry machines can answer challenges. One without a report counts as unable. */
 function answeringProxies(
   { acme, proxies, machines }: Records,
   { certificates, entryMachines }: Proxy,
@@ -99,7 +99,7 @@ function answeringProxies(
   return answers.includes(false) ? 'some' : 'all';
 }
 
-/** Hosts that have failed go last, and of those the one that has waited longest goes first. */
+/** Sorts hosts without a failed order first, and the others by their retry time. */
 function byTurn(a: HostNeed, b: HostNeed): number {
   return (
     (a.route.order?.nextAt ?? 0) - (b.route.order?.nextAt ?? 0) ||

@@ -3,18 +3,18 @@ import type { ProxyTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
 export interface RunningProxy {
-  /** As from `structureHash`. */
+  /** The `structureHash` of the configuration that the worker has loaded. */
   readonly hash: string;
-  /** The ready path answers 503. */
+  /** Whether the readiness endpoint responds with 503, because the proxy is about to stop. */
   readonly isLeaving: boolean;
-  /** backend → server → whether it is enabled. Operators' own backends and servers are left out. */
+  /** Whether each server is enabled, by backend and server. It omits those of the operator. */
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
 }
 
-/** HAProxy 2.6 gives these only to the servers in its file, and keeps no connection to others. */
+/** HAProxy 2.6 applies these pool defaults to servers in its file, but not after `add server`. */
 const poolDefaults = 'pool-max-conn -1 pool-purge-delay 5s';
 
-/** A server that was added is disabled. */
+/** A command for HAProxy's admin socket. A server is disabled after `add`, until `enable`. */
 export type ProxyCommand =
   | {
       readonly type: 'add' | 'enable' | 'disable';
@@ -25,8 +25,8 @@ export type ProxyCommand =
   | { readonly type: 'stay' };
 
 /**
- * Returns the next commands that bring HAProxy to these tables. A backend loses servers only once it
- * is seen to have all new ones, so a change takes two rounds.
+ * Returns the next commands that bring HAProxy to these tables. Old servers of a backend are
+ * disabled only once all new ones are seen to be enabled, so a change takes two rounds.
  */
 export function tableCommands(tables: ProxyTables, { backends }: RunningProxy): ProxyCommand[] {
   return [...backends].flatMap(([backend, servers]): ProxyCommand[] => {
@@ -49,14 +49,14 @@ export function commandText(command: ProxyCommand): string {
   if (command.type === 'stay') return 'del acl #1 yes';
   const { type, backend, server } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
-  // Only the second command gives the new server its cookie in HAProxy 2.6, if the host has cookies.
+  // If the host uses cookies, HAProxy 2.6 gives the new server one only after the second command.
   return `add server ${backend}/${server} ${server} ${poolDefaults};enable dynamic-cookie backend ${backend}`;
 }
 
-/** The hash comes last, so an answer that has it is complete. */
+/** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
 export const inspectionText = 'show servers state;show acl #1;show info';
 
-/** Reads the answer to `inspectionText`. null: it is cut short, or the file is not from musterd. */
+/** Parses the response to `inspectCommand`. Null if it is truncated or from a foreign HAProxy. */
 export function parseInspection(answer: string): RunningProxy | null {
   const hash = /^description: (\w+)\n/im.exec(answer)?.[1];
   if (hash === undefined) return null;

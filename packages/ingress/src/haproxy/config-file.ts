@@ -10,11 +10,11 @@ import type { RoutePath } from '@muster/core/routes';
 import { backendOf, enabledServers, holdServer } from './tables.ts';
 import type { ProxyTables } from './tables.ts';
 
-/** One value of a credential. */
+/** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
 export interface ProxyValue {
   readonly name: string;
   readonly revision: Revision;
-  /** Only directives have it. A key is in a file of its own. */
+  /** The text of the directives. It is absent for a certificate, which has a file of its own. */
   readonly text?: string;
 }
 
@@ -22,22 +22,22 @@ export interface ServedHost {
   readonly host: string;
   readonly paths: readonly RoutePath[];
   readonly certificate: ProxyValue | null;
-  /** It answers 503, because its directives are not loaded, and they may restrict access. */
+  /** The host responds with 503, as its directives, which may restrict access, are not loaded. */
   readonly isClosed: boolean;
 }
 
-/** All of HAProxy's file that only a reload can change. */
+/** The part of HAProxy's configuration that only a reload can change: all but the server tables. */
 export interface ProxyStructure {
   readonly hosts: readonly ServedHost[];
   readonly directives: readonly ProxyValue[];
   readonly thumbprint: string | null;
-  /** A new proxy has not yet loaded all that the cluster has for it, so it is not ready. */
+  /** True while a new proxy has not yet loaded all its credentials. It then reports "not ready". */
   readonly isPartial: boolean;
 }
 
-/** All of the file that depends on the machine. */
+/** The settings in HAProxy's configuration that depend on the machine. */
 export interface ProxySite {
-  /** The directory of keys, and of their list. */
+  /** The directory of the certificate files and of their `crt-list`. */
   readonly certificates: string;
   /** The directory of HAProxy's sockets. */
   readonly runtime: string;
@@ -54,10 +54,10 @@ const anySite: ProxySite = {
   httpsPort: 0,
 };
 
-/** Each change of a table writes the file again, with the same structure. */
+/** Caches the hashes, because each change of a table writes the file with the same structure. */
 const hashes = new WeakMap<ProxyStructure, string>();
 
-/** It also changes when another version of musterd writes other lines. */
+/** Hashes the rendered structure, so the hash also changes if a new musterd renders other lines. */
 export function structureHash(structure: ProxyStructure): string {
   const hash = hashes.get(structure) ?? digest(sections(structure, {}, anySite, ''));
   hashes.set(structure, hash);
@@ -68,12 +68,12 @@ export function proxyFile(structure: ProxyStructure, tables: ProxyTables, site: 
   return sections(structure, tables, site, structureHash(structure));
 }
 
-/** Each value has its own file, so that a new one leaves the present configuration intact. */
+/** Each revision gets its own file, so that a new one leaves the current configuration intact. */
 export function certificateFile({ name, revision }: ProxyValue): string {
   return `${digest(name)}-${revision}.pem`;
 }
 
-/** Returns HAProxy's `crt-list`. It names each host, so the names in a certificate decide nothing. */
+/** Returns HAProxy's `crt-list`. It names each host, so the names in a certificate are ignored. */
 export function certificateList(structure: ProxyStructure): { file: string; text: string } {
   const text = validHosts(structure)
     .map(({ host, certificate }) =>
@@ -87,7 +87,7 @@ function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 24);
 }
 
-/** The API checks hosts and paths too, but whatever is in etcd must not become syntax. */
+/** Drops invalid hosts and paths, so that no data from etcd can inject configuration syntax. */
 function validHosts({ hosts }: ProxyStructure): ServedHost[] {
   return hosts
     .filter(({ host }) => routeHostProblem(host) === null)
@@ -120,7 +120,7 @@ function sections(
   return [
     section('global', [
       `description ${hash}`,
-      // Of two such lines, HAProxy keeps the first.
+      // Omit the default if the operator sets maxconn, because HAProxy keeps the first such line.
       ownLimit(own) === undefined && `maxconn ${maxConnections}`,
       'hard-stop-after 24h',
       `stats socket '${site.runtime}/admin.sock' mode 600 level admin`,
@@ -130,7 +130,7 @@ function sections(
     ]),
     section('defaults', defaults),
     section('frontend entry', [
-      // A frontend that closes would overrule a host whose directives keep the connections to its copies.
+      // Closing in the frontend would override hosts whose directives keep connections to copies.
       'option http-keep-alive',
       ...binds(structure, site),
       ...ownPaths(structure),
@@ -144,7 +144,7 @@ function sections(
     ]),
     section('backend unknown', [answer(404, 'No route has this host and path.')]),
     ...hosts.flatMap((each) => backends(each, tables, own.get(each.host))),
-    // No request gets here. A mistake is thus found when it is made, and not when its host comes.
+    // These backends get no requests. They make HAProxy check directives before their host exists.
     ...unused.map((host) => section(`backend unused:${host}`, [own.get(host)])),
     `${own.get('sections') ?? ''}\n`,
   ].join('\n');
@@ -179,7 +179,7 @@ const defaults = [
   'option http-server-close',
   'option redispatch 1',
   'retry-on conn-failure',
-  // These two make `holdMs`.
+  // The product of these two settings is `requestHoldMs`.
   'retries 120',
   'timeout connect 500ms',
   'timeout http-request 10s',
@@ -219,9 +219,10 @@ function ownPaths({ thumbprint, isPartial }: ProxyStructure): Line[] {
 }
 
 /**
- * If a copy closes without a response, HAProxy 2 closes a client's reused connection too, and the
- * client repeats its POST. For the first request of a connection it answers 502, so these requests
- * pass through the frontend again. Directives that read the client's connection would not work then.
+ * Makes POSTs and similar requests pass through the frontend a second time, on a new connection. If
+ * a copy closes without a response, HAProxy 2 closes a client's reused connection too, and the
+ * client repeats its POST; on a new connection it responds with 502 instead. Hosts whose directives
+ * read the client's connection are exempt, because those would no longer work.
  */
 function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
   const direct = [...directives]
@@ -252,7 +253,7 @@ function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, s
     // Many programs do not understand `GET http://host/path`.
     'http-request set-uri %[pathq] if !{ url_beg / } { path_beg / }',
     ...relayOfPosts(directives),
-    // The tables of an old worker cannot be changed.
+    // An old worker forwards to the newest one, because its own tables cannot be changed.
     'use_backend newest if { stopping } !leaving',
     ...hosts.flatMap(({ host, paths }) =>
       paths.map(
@@ -286,7 +287,7 @@ function backends(served: ServedHost, tables: ProxyTables, directives: Line): st
   });
 }
 
-/** The servers come and go at run time and have no cookie values, so HAProxy has to derive them. */
+/** Makes an operator's `cookie` dynamic, because servers added at run time have no cookie value. */
 function withDynamicCookie(directives: string, host: string): string {
   if (!/^[ \t]*cookie[ \t]/m.test(directives)) return directives;
   const text = directives.replace(/^[ \t]*cookie[ \t]+\S+(?=\s|$)(?!.*\sdynamic\b)/m, '$& dynamic');

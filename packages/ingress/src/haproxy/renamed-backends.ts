@@ -6,9 +6,9 @@ import { backendOf } from './tables.ts';
 import type { ProxyTable, ProxyTables } from './tables.ts';
 
 /**
- * Until the reload, HAProxy sends requests to the backend of a removed path, which cannot tell those of
- * several new paths apart. So a renamed or split path stays with its units. Any other one gets the
- * table of the route that now covers it.
+ * Adds tables for paths that were removed, because HAProxy uses their backends until the reload.
+ * Such a backend cannot tell several new paths apart, so a renamed or split path stays with its
+ * units. Any other path gets the table of the route that now covers it.
  * @param before - the last result
  */
 export function withHeirs(
@@ -43,7 +43,7 @@ export function withHeirs(
   return { ...inherited, ...tables };
 }
 
-/** Returns the copies that the units of a table have in a new one, if possible on the same port. */
+/** Finds the units of an old table in the new tables, and prefers a table with the same port. */
 function movedCopies(old: ProxyTable, successors: readonly ProxyTable[]): ProxyTable | undefined {
   const units = new Set([...old.servers.map(({ unit }) => unit), ...(old.awaited ?? [])]);
   const ports = new Set(old.servers.map(({ port }) => port));
@@ -56,7 +56,7 @@ function movedCopies(old: ProxyTable, successors: readonly ProxyTable[]): ProxyT
   return starting && { servers: [], holds: starting.holds, awaited: [...units] };
 }
 
-/** Returns the copies that still have an address. Their stops wait while they are in a table. */
+/** Returns the copies that still have an address. A copy is not stopped while it is in a table. */
 function remainingCopies(
   old: ProxyTable,
   { records }: WatchedSnapshot<Address>,

@@ -19,7 +19,8 @@ export function isDirective(name: string): boolean {
 }
 
 /**
- * @param present - stands in for the records that cannot be read
+ * Computes the structure that the routes, credentials and ACME account in etcd ask for.
+ * @param present - the current structure, which stands in for unreadable records
  * @param now - in ms since the epoch
  */
 export function wantedStructure(
@@ -65,7 +66,7 @@ export function valuesIn({ hosts, directives }: WantedStructure): Map<string, Pr
   return new Map(values.map((value) => [value.name, value]));
 }
 
-/** Returns the wanted hosts with only these values. A host keeps its certificate until it has the next. */
+/** Builds the structure from the available credentials. An old certificate stays until replaced. */
 export function structureWith(
   wanted: WantedStructure,
   present: ProxyStructure,

@@ -7,13 +7,13 @@ export type ProxyServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
 
 export interface ProxyTable {
   readonly servers: readonly ProxyServer[];
-  /** While there is no server, requests wait for one. false: they have waited for too long. */
+  /** Whether requests wait for a server while there is none. False once that has timed out. */
   readonly holds: boolean;
-  /** A table without servers names the units for which it waits. */
+  /** If the table has no servers, the units whose copies it is waiting for. */
   readonly awaited?: readonly string[];
 }
 
-/** By `backendOf`. A route without an entry has no copy, and is answered with 503. */
+/** The tables by backend name. A route without a table has no copy, and responds with 503. */
 export type ProxyTables = Readonly<Record<string, ProxyTable>>;
 
 /** Requests wait this long for a route to get a server. */
@@ -29,7 +29,7 @@ export function backendOf(key: string): string {
   return `path:${host}:${createHash('sha256').update(key).digest('hex').slice(0, 16)}`;
 }
 
-/** Returns a server's name, which is also its address: HAProxy finds the port after the last colon. */
+/** Returns a server's name, which is also its address. The port follows the last colon. */
 export function serverName({ ip, port }: Pick<ProxyServer, 'ip' | 'port'>): string {
   return `${ip.includes(':') ? new URL(`http://[${ip}]`).hostname.slice(1, -1) : ip}:${port}`;
 }
@@ -41,8 +41,9 @@ export function enabledServers(table: ProxyTable | undefined): ReadonlySet<strin
 }
 
 /**
- * @param before - a copy whose record cannot be read stays as it is in these
- * @param overdue - the backends that have been holding requests for `holdMs`
+ * Computes the servers of each backend from the address records.
+ * @param before - the last tables, which stand in for unreadable records
+ * @param overdue - the backends that have been holding requests for `requestHoldMs`
  */
 export function planTables(
   { records, unreadable }: WatchedSnapshot<Address>,

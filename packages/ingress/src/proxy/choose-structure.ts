@@ -10,17 +10,17 @@ export interface Question {
   readonly wanted: WantedStructure;
   /** How many directives may change. */
   readonly directives: 'none' | 'one' | 'all';
-  /** The hash with which HAProxy runs, which therefore needs no check. */
+  /** The hash of the structure that HAProxy is running with, which therefore needs no check. */
   readonly runs: string | null;
 }
 
 export interface Choice {
-  /** It has passed the check, and its keys are on the disk. */
+  /** A structure that has passed `haproxy -c`, and whose certificates are on disk. */
   readonly structure: ProxyStructure;
   readonly refused: readonly Refusal[];
-  /** The wanted values that are neither in the structure nor refused. */
+  /** The wanted credentials that are neither in the structure nor rejected. */
   readonly deferred: readonly ProxyValue[];
-  /** Why a value could not be fetched. */
+  /** Why a credential could not be fetched, or null. */
   readonly problem: string | null;
 }
 
@@ -83,7 +83,7 @@ async function admit(
   const single = directives === 'one' ? changes.filter(([name]) => isDirective(name)) : [];
   const together = changes.filter((change) => !single.includes(change));
   if ((await admission.take(together)) !== null) {
-    // A text that was good may name a host that is gone now, or HAProxy may have been upgraded.
+    // Recheck the old credentials too: one may name a removed host, or HAProxy was upgraded.
     if ((await admission.take([])) !== null) {
       const old = [...admission.values];
       admission.values = new Map();
@@ -95,7 +95,7 @@ async function admit(
   }
   for (const change of single) {
     if ((await admission.take([change])) !== null) continue;
-    // The directives that were refused before may have lacked only this one.
+    // The directives rejected so far may only have needed this one, so they are tried again later.
     for (const [name] of single) admission.refused.delete(name);
     return;
   }
@@ -117,7 +117,7 @@ async function fetchAll(
       const response = await withTimeout(fetching, fetchMs, clock, signal);
       if (response === null) throw new Error('no server answers');
       const { found } = response;
-      // The watch is about to bring that change.
+      // The credential has changed meanwhile. The watch will trigger another pass.
       if (found?.revision !== revision) return [];
       if (isDirective(name))
         return [[name, { name, revision, text: Buffer.from(found.value).toString() }]];
@@ -128,7 +128,7 @@ async function fetchAll(
       return [];
     }
   };
-  // So many failures mean an outage, in which each further fetch would only take time.
+  // Stop after a batch's worth of failures: in an outage, further fetches would only waste time.
   for (let at = 0; at < values.length && problems.length < fetchesAtOnce; at += fetchesAtOnce) {
     changes.push(...(await Promise.all(values.slice(at, at + fetchesAtOnce).map(fetchOne))).flat());
     signal.throwIfAborted();
@@ -136,18 +136,18 @@ async function fetchAll(
   return { changes, problem: problems.sort()[0] ?? null };
 }
 
-/** A credential gets another value. null: it is removed. */
+/** A new value for a credential, or null for its removal. */
 type ValueChange = readonly [name: string, value: ProxyValue | null];
 
 type Values = ReadonlyMap<string, ProxyValue>;
 
-/** Among more refused changes than this, none are sought that pass only together. */
+/** The most rejected changes among which to search for a set that is valid only as a whole. */
 const maxEntangled = 8;
 
-/** Finds the changes that HAProxy takes, by trying them. Its messages do not say which one it minds. */
+/** Finds the changes that HAProxy accepts by trial, as its errors do not name the credential. */
 class ValueAdmission {
   values: Values;
-  /** name → HAProxy's message */
+  /** HAProxy's error message for each rejected credential, by name. */
   readonly refused = new Map<string, string>();
   readonly #check: (values: Values) => Promise<string | null>;
 
@@ -156,7 +156,7 @@ class ValueAdmission {
     this.#check = check;
   }
 
-  /** Takes all of the changes, or none. Returns HAProxy's message, or null. */
+  /** Applies all of the changes or none. Returns HAProxy's error message, or null on success. */
   async take(changes: readonly ValueChange[]): Promise<string | null> {
     const next = new Map(this.values);
     for (const [name, value] of changes) {
@@ -172,7 +172,7 @@ class ValueAdmission {
     return message;
   }
 
-  /** Takes as many as it can. One may need another, as a rule needs its `userlist`. */
+  /** Applies as many changes as possible. One may need another, as a rule needs its `userlist`. */
   async takeMost(changes: readonly ValueChange[]): Promise<void> {
     await this.#bisect(changes);
     const rest = changes.filter(([name]) => this.refused.has(name));

@@ -14,7 +14,7 @@ interface TcpSocket {
   readonly uid: number;
 }
 
-/** Returns the `serverName` of each address to which a process of this user has a connection. */
+/** Returns each address, as `IP:PORT`, to which a process of this user has a TCP connection. */
 export async function connectionsOf(user: number): Promise<ReadonlySet<string>> {
   const open = (await readSockets()).filter(({ uid, isListening }) => uid === user && !isListening);
   return new Set(open.map(({ remote }) => serverName(endpointOf(remote))));

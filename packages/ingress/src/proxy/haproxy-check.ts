@@ -10,14 +10,14 @@ export interface ProxyUser {
 
 interface Refusal {
   readonly message: string;
-  /** The line of the file, from 1. 0: HAProxy names none. */
+  /** The line number in the file, starting at 1. It is 0 if HAProxy names no line. */
   readonly line: number;
 }
 
 const checkMs = 120_000;
 const maxMessageLength = 300;
 
-/** Returns the user `haproxy`. A musterd without root has only its own. */
+/** Returns the ids of the user `haproxy`, or musterd's own if it does not run as root. */
 export async function findProxyUser(): Promise<ProxyUser> {
   const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (own.uid !== 0) return own;
@@ -39,7 +39,7 @@ export async function checkFile(
   const result = await runProgram([program, '-c', '-f', path], options);
   const { status, errorCode, stderr } = result;
   if (status === 0) return null;
-  // Neither a lack of memory or time nor a missing program says anything about the file.
+  // Throw if the check did not complete, because that says nothing about the file.
   if (result.signal === 'SIGKILL') throw new Error('haproxy -c was killed, or took too long');
   if (errorCode !== null) throw new Error(`cannot run haproxy (${errorCode})`);
   return {
@@ -48,7 +48,7 @@ export async function checkFile(
   };
 }
 
-/** Returns HAProxy's first complaint. It quotes words of its input, so all that may be a key is left out. */
+/** Returns HAProxy's first error message, without paths and without text that may be a key. */
 export function firstAlert(output: string): string | null {
   const alert = /^\[ALERT\] +\(\d+\) : (?:config : )?(.+(?:(?<= : ?)\n +.+)?)/m.exec(output)?.[1];
   if (alert === undefined) return null;
@@ -62,7 +62,7 @@ export function firstAlert(output: string): string | null {
     .trim();
 }
 
-/** Only a keyword can follow these words. */
+/** HAProxy keywords that are always followed by another keyword, and never by a secret value. */
 const beforeKeyword = 'http-request|http-response|http-after-response|option|timeout|balance';
 const beforeValue =
   'acl|backend|bind|compression|cookie|frontend|listen|log|maxconn|server|stats|stick-table|user|userlist';
@@ -72,8 +72,8 @@ const keywords = new RegExp(
 );
 
 /**
- * Makes a complaint fit for all readers of the API. Any word of a directive may be a password, also
- * the first of a line, so only those stay that are known to stand for keywords.
+ * Redacts an error of HAProxy for all readers of the API. Any word of a directive may be a
+ * password, even the first of a line, so only known keywords are left visible.
  */
 export function withoutValues(message: string, directives: readonly ProxyValue[]): string {
   const word = /[\p{L}\d_-]+/gu;
@@ -95,7 +95,7 @@ export function withoutValues(message: string, directives: readonly ProxyValue[]
   );
 }
 
-/** Names the directive's line that is this line of the file, because a complaint hides most words. */
+/** Maps a line of the file to a credential and its line, since redacted errors hide most words. */
 export function placeOf(line: number, file: string, directives: readonly ProxyValue[]): string {
   const lines = trimmedLines(file);
   for (const { name, text = '' } of directives) {

@@ -14,7 +14,7 @@ const commandsPerLine = 40;
 /** @param runtime - the directory of the sockets */
 export async function inspect(runtime: string): Promise<RunningProxy | null> {
   const path = join(runtime, 'admin.sock');
-  // A worker that ends may cut its answer short.
+  // Retry, because a worker that is exiting may truncate its response.
   for (let attempt = 0; attempt < 3; attempt++) {
     const answer = await ask(path, inspectionText);
     const running = parseInspection(answer ?? '');
@@ -33,7 +33,10 @@ export async function send(runtime: string, commands: readonly ProxyCommand[]): 
   }
 }
 
-/** HAProxy 2.6 does not answer `reload`, so the master's counters tell the outcome. */
+/**
+ * Reloads HAProxy, and returns an error message or null. HAProxy 2.6 does not respond to `reload`,
+ * so the outcome is read from the master's counters.
+ */
 export async function reload(
   runtime: string,
   clock: Clock,
@@ -69,7 +72,7 @@ export async function reload(
   throw new Error('HAProxy has not finished its reload');
 }
 
-/** Returns all that HAProxy says before it closes the connection. null: it does not listen. */
+/** Sends one command line and returns the whole response, or null if HAProxy is not listening. */
 function ask(
   path: string,
   line: string,

@@ -25,15 +25,15 @@ import type { ProxyHost, StoredProxy } from './proxy-host.ts';
 interface LocalOptions {
   readonly config: Pick<Config, 'state' | 'runtime'>;
   readonly clock: Clock;
-  /** Absent: `haproxy` of the system. */
+  /** Defaults to the system's `haproxy`. */
   readonly program?: string;
-  /** Absent: ports 80 and 443 of all addresses. */
+  /** Defaults to ports 80 and 443 on all addresses. */
   readonly listen?: Pick<ProxySite, 'addresses' | 'httpPort' | 'httpsPort'>;
 }
 
 /**
- * The HAProxy of this machine. Its directories are beside those of musterd, which it may not enter.
- * `StoredProxy` is a comment in its file, so that no crash can leave the two at odds.
+ * Controls the HAProxy of this machine. Its directories are beside those of musterd, which HAProxy
+ * may not enter. musterd's state is a comment in HAProxy's file, so that both change atomically.
  */
 export class LocalHaproxy implements ProxyHost {
   readonly #options: LocalOptions;
@@ -59,7 +59,7 @@ export class LocalHaproxy implements ProxyHost {
     const json = JSON.stringify(stored);
     const { structure, trial, tables } = stored;
     let text = await this.#textOf(trial ?? structure, tables);
-    // Only a reload reads untried directives, so HAProxy can start even if musterd dies now.
+    // Only a reload reads untested directives, so HAProxy can still start if musterd dies now.
     if (trial !== null && !isDeepStrictEqual(trial.directives, structure.directives))
       text = `.if defined(HAPROXY_MWORKER_REEXEC)\n${text}.else\n${await this.#textOf(structure, tables)}.endif\n`;
     await this.#write(
@@ -125,7 +125,7 @@ export class LocalHaproxy implements ProxyHost {
     return (this.#knownUser ??= await findProxyUser());
   }
 
-  /** It also writes the list of certificates that the text names. */
+  /** Renders the configuration, and writes the `crt-list` file that it refers to. */
   async #textOf(structure: ProxyStructure, tables: ProxyTables): Promise<string> {
     const { file, text } = certificateList(structure);
     const list = join(this.#certificates, file);

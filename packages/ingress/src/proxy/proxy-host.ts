@@ -6,43 +6,43 @@ import type { ProxyStructure } from '../haproxy/config-file.ts';
 export interface Refusal {
   readonly credential: string;
   readonly message: string;
-  /** This revision has passed the check and made a reload fail, so it is not tried again. */
+  /** The revision that passed the check but made a reload fail. It is not tried again. */
   readonly failedRevision?: Revision;
 }
 
-/** HAProxy's file, with what the next musterd has to know. A reload reads `trial ?? structure`, and `tables`. */
+/** HAProxy's configuration, and the state for the next musterd. A reload prefers `trial`. */
 export interface StoredProxy {
   readonly structure: ProxyStructure;
-  /** It has passed the check, and a reload has to show whether HAProxy runs with it. */
+  /** A new structure that has passed the check, but is not yet confirmed by a successful reload. */
   readonly trial: ProxyStructure | null;
   readonly tables: ProxyTables;
-  /** Servers that have left the tables, and may still have requests. */
+  /** Servers that have left the tables, and may still have open requests. */
   readonly draining: readonly ProxyServer[];
-  /** As in `ProxyReport`. */
+  /** The etcd revision up to which routes and credentials are loaded, as in `ProxyReport`. */
   readonly revision: Revision;
   readonly refused: readonly Refusal[];
 }
 
-/** All that the proxy's keeper does on its machine. A method that fails throws a sentence for the user. */
+/** The operations on a machine's HAProxy and its files. Their errors are shown to users. */
 export interface ProxyHost {
-  /** null: there is no file that musterd has written. */
+  /** Reads the configuration file. Returns null if there is none that musterd has written. */
   load(): Promise<StoredProxy | null>;
-  /** Replaces the file in one step. */
+  /** Replaces the configuration file atomically. */
   save(stored: StoredProxy): Promise<void>;
-  /** Lists the keys on the disk, by `certificateFile`. */
+  /** Lists the names of the certificate files on disk. */
   certificates(): Promise<ReadonlySet<string>>;
   addCertificate(file: string, value: Uint8Array): Promise<void>;
-  /** Removes the keys that this structure does not use. */
+  /** Removes the certificate files that this structure does not use. */
   prune(structure: ProxyStructure): Promise<void>;
   removeAll(): Promise<void>;
   /** Returns why HAProxy refuses the structure, or null. */
   check(structure: ProxyStructure, signal: AbortSignal): Promise<string | null>;
-  /** Has HAProxy read the file, and waits for the outcome. Returns why the old worker goes on, or null. */
+  /** Reloads HAProxy and waits for the outcome. Returns an error message, or null on success. */
   reload(signal: AbortSignal): Promise<string | null>;
-  /** null: HAProxy does not listen. It throws if HAProxy hangs. */
+  /** Returns HAProxy's state, or null if it is not listening. Throws if HAProxy hangs. */
   inspect(): Promise<RunningProxy | null>;
   /** A command that HAProxy refuses is no error: `inspect` shows the effect. */
   send(commands: readonly ProxyCommand[]): Promise<void>;
-  /** Returns the `serverName` of each address to which any worker has a connection. */
+  /** Returns each address, as `IP:PORT`, to which any HAProxy worker has a connection. */
   connections(): Promise<ReadonlySet<string>>;
 }

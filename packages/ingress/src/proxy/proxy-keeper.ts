@@ -13,14 +13,15 @@ interface Loops {
   readonly structure: StructureKeeper;
 }
 
-/** A start waits this long for the records and their values. Then the stored file has to do. */
+/** How long a start of the proxy waits for etcd's records before it uses the stored file. */
 const provideMs = 20_000;
 const pollMs = 50;
 const retryMs = 2_000;
 
 /**
- * Runs the loops of the proxy for as long as this machine has its unit, and then removes its files and
- * records. On any other machine it looks once for what an earlier musterd has left, and rests.
+ * Runs the proxy's control loops while this machine has the proxy's unit, and then removes its
+ * files and records. On other machines it checks once for leftovers of an earlier musterd, and then
+ * idles.
  */
 export class ProxyKeeper implements LocalProxy {
   readonly #parts: ProxyParts;
@@ -72,7 +73,8 @@ export class ProxyKeeper implements LocalProxy {
       throw new Error(
         state.problem ?? 'the proxy has no file yet, because the routes are not read from etcd',
       );
-    // The file may be gone, or the machine may have lost IPv6. On a full disk the old one has to do.
+    // Rewrite the file, which may be gone, or bind IPv6 after its loss. A full disk keeps the old
+    // one.
     await state
       .save()
       .catch((err: unknown) => this.#parts.log.warn({ err }, 'the proxy starts with its old file'));
@@ -141,7 +143,7 @@ export class ProxyKeeper implements LocalProxy {
     await withTimeout(reporter.close(), provideMs, parts.clock, signal);
   }
 
-  /** Returns whether etcd has answered. The files go last, because they tell the next musterd of the records. */
+  /** Removes the records and then the files, which mark leftovers. True if etcd has responded. */
   async #remove(signal: AbortSignal): Promise<boolean> {
     const { host, registry, clock } = this.#parts;
     const removed = registry.proxy.publish(null, new Map()).then(() => true);

@@ -26,7 +26,7 @@ export interface ProxyParts {
     readonly proxy: Pick<ProxyRegistry, 'routes' | 'acme' | 'publish'>;
   };
   readonly fetch: FetchValue;
-  /** Absent: all servers count as reachable. */
+  /** Tests the connection to a server. If absent, all servers count as reachable. */
   readonly connect?: Connect;
   readonly clock: Clock;
   readonly log: Log;
@@ -41,11 +41,11 @@ const nothing: StoredProxy = {
   refused: [],
 };
 
-/** The state that the loops of one proxy share. Each changes its own fields of the file. */
+/** The state that the table and structure controllers share. Each changes its own fields. */
 export class ProxyState {
-  /** null: the agent has not told it yet. */
+  /** The state of the proxy's unit. Null until the agent has reported it. */
   unit: ProxyUnit | null = null;
-  /** As of the last look. null: HAProxy did not answer. */
+  /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
   running: RunningProxy | null = null;
   unreachable: readonly ProxyServer[] = [];
   readonly #parts: ProxyParts;
@@ -58,7 +58,7 @@ export class ProxyState {
     this.#stored = stored ?? nothing;
   }
 
-  /** It changes only when a write has succeeded. */
+  /** The content of the file. It changes only after a write has succeeded. */
   get stored(): StoredProxy {
     return this.#stored;
   }
@@ -79,7 +79,7 @@ export class ProxyState {
     this.#problems.set(part, problem);
   }
 
-  /** Writes the file if this changes it. Without an argument it writes it in any case. */
+  /** Writes the file if `changes` alter it. Without an argument, it writes unconditionally. */
   save(changes?: Partial<StoredProxy>): Promise<void> {
     return this.#writes.run(async () => {
       const next = { ...this.#stored, ...changes };
@@ -89,7 +89,10 @@ export class ProxyState {
     });
   }
 
-  /** `unknown`: they were never read. `held`: they are those of a backup, and the file is newer. */
+  /**
+   * Returns the watched records, `unknown` if they were never read, or `held` during the hold after
+   * a restore, when they come from a backup and HAProxy's file is newer.
+   */
   records(): (StructureRecords & { addresses: WatchedSnapshot<Address> }) | 'unknown' | 'held' {
     const { agent, addresses, credentials, proxy } = this.#parts.registry;
     try {

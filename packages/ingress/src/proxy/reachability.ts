@@ -7,7 +7,7 @@ import type { ProxyServer } from '../haproxy/tables.ts';
 export type Connect = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;
 
 interface Probe {
-  /** Boot-clock ms. Infinity: an attempt is under way. */
+  /** When the next attempt is due, in boot-clock ms. Infinity while an attempt is running. */
   dueAt: number;
   failures: number;
 }
@@ -43,7 +43,7 @@ export class Reachability {
     this.#onChange = onChange;
   }
 
-  /** Begins the attempts that are due, and returns the servers that have never answered or have failed twice. */
+  /** Starts due probes. Returns the servers that failed their first probe, or two in a row. */
   look(servers: readonly ProxyServer[]): ProxyServer[] {
     const before = this.#probes;
     const now = this.#clock.monotonic();

@@ -2,18 +2,21 @@ import { Mutex, withTimeout } from '@muster/core';
 import type { ProxyServer } from '../haproxy/tables.ts';
 import type { ProxyParts, ProxyState } from './proxy-state.ts';
 
-/** A new server waits this long for etcd to list its port. */
+/** How long a new backend server is delayed at most while its port is recorded in etcd. */
 const patienceMs = 1_000;
 const maxUnreachable = 100;
 
-/** Writes `proxy/` and `proxied/`, one write at a time. The next pass of the tables repeats a failed one. */
+/**
+ * Writes the proxy's status (`proxy/`) and the ports that it uses (`proxied/`) to etcd, one write
+ * at a time. The table controller's next pass retries a failed write.
+ */
 export class Reporter {
   readonly #parts: ProxyParts;
   readonly #state: ProxyState;
   readonly #writes = new Mutex();
-  /** The servers that the next write has to list. null: none is due. */
+  /** The servers that the next write has to list. Null if no write is pending. */
   #due: readonly ProxyServer[] | null = null;
-  /** The last write has failed, or is late. */
+  /** Whether the last write has failed or timed out. */
   isBehind = false;
 
   constructor(parts: ProxyParts, state: ProxyState) {
@@ -26,14 +29,14 @@ export class Reporter {
     this.#due = servers;
   }
 
-  /** Waits for the writes so far, unless etcd is away: requests matter more than the list. */
+  /** Waits briefly for pending writes, unless etcd is down: serving requests matters more. */
   async flush(signal: AbortSignal): Promise<void> {
     if (this.isBehind) return;
     const written = this.#writes.idle().then(() => true);
     if (!(await withTimeout(written, patienceMs, this.#parts.clock, signal))) this.isBehind = true;
   }
 
-  /** Begins no further write, and resolves after the present one. */
+  /** Drops the pending write, and resolves when the running one has finished. */
   close(): Promise<void> {
     this.#due = null;
     return this.#writes.idle();

@@ -14,14 +14,14 @@ import type { TableKeeper } from './table-keeper.ts';
 const collectMs = 5_000;
 const waitingMs = 500;
 const retryMs = 2_000;
-/** Time alone changes the structure when an operator's certificate expires. */
+/** The idle interval. Even without a change in etcd, an operator's certificate can expire. */
 const restMs = 60_000;
-/** An HAProxy that does not start for this long may be kept from it by its old directives. */
+/** If HAProxy stays down for this long, its directives may be the cause, and may be replaced. */
 const strandedMs = 30_000;
 
 /**
- * Brings hosts, paths, certificates and directives into the file, and reloads HAProxy for them. Only a
- * reload shows that HAProxy can start with a directive, so these wait until it runs.
+ * Writes hosts, paths, certificates and directives to HAProxy's file, and reloads HAProxy. New
+ * directives wait until HAProxy runs, because only a reload proves that it can start with them.
  */
 export class StructureKeeper {
   readonly loop: ReconcileLoop;
@@ -34,7 +34,7 @@ export class StructureKeeper {
   #finishedRound = -1;
   #dueSince: number | null = null;
   #downSince: number | null = null;
-  /** A reload with several new directives has failed, so each now gets its own. */
+  /** Set after a reload with several new directives has failed. They are then tried one by one. */
   #isCautious = false;
 
   constructor(parts: ProxyParts, state: ProxyState, tables: TableKeeper) {
@@ -59,7 +59,7 @@ export class StructureKeeper {
     });
   }
 
-  /** Has the keys and the structure checked anew. The returned function tells whether that is done. */
+  /** Forces a new check of the structure. The returned function tells whether it has finished. */
   review(): () => boolean {
     const round = ++this.#round;
     this.loop.kick();
@@ -94,7 +94,7 @@ export class StructureKeeper {
     return deferred.length > 0 || runs === null ? retryMs : restMs;
   }
 
-  /** Settles a reload whose outcome was not seen. Returns the hash with which HAProxy runs. */
+  /** Commits or discards the structure of an unconfirmed reload. Returns HAProxy's running hash. */
   async #endTrial(): Promise<string | null> {
     const { trial, structure } = this.#state.stored;
     let runs: string | null = null;
@@ -137,20 +137,20 @@ export class StructureKeeper {
     const { unit, stored } = this.#state;
     const now = this.#parts.clock.monotonic();
     this.#dueSince ??= now;
-    // A new worker would say that it is ready.
+    // Do not reload a proxy that is stopping, because a new worker would report itself as ready.
     if (unit?.isLeaving) return false;
     if (stored.structure.isPartial) return true;
     const waitMs = losesPath(stored.structure, next) ? 0 : collectMs;
-    // Held requests would stay with the old worker, which learns of no new server.
+    // Delay the reload while requests are held: the old worker would learn of no new server.
     return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? holdMs : 0);
   }
 
-  /** Returns whether HAProxy runs with the structure. If not, the file has the old one again. */
+  /** Reloads HAProxy with the structure. On failure it restores the old file and returns false. */
   async #reload(trial: ProxyStructure, signal: AbortSignal): Promise<boolean> {
     const { host, log } = this.#parts;
     signal.throwIfAborted();
     await this.#state.save({ trial });
-    // A hold or a leave may have begun during the write.
+    // Check again: during the write, the proxy may have begun to hold requests or to stop.
     if (!this.#mayReload(trial)) {
       await this.#state.save({ trial: null });
       return false;
@@ -170,7 +170,7 @@ export class StructureKeeper {
     return false;
   }
 
-  /** The old worker may answer once more, because it shares the socket with the new one. */
+  /** Polls until HAProxy reports the hash. The old worker shares the socket and may respond too. */
   async #comesToRun(hash: string, signal: AbortSignal): Promise<boolean> {
     const { host, clock } = this.#parts;
     for (let looks = 0; looks < 10; looks++) {
@@ -217,7 +217,7 @@ export class StructureKeeper {
   }
 }
 
-/** Until the reload, such a path would keep its requests from the other routes of its host. */
+/** Whether a host loses a path. That is urgent, as the path captures requests until the reload. */
 function losesPath(present: ProxyStructure, next: ProxyStructure): boolean {
   const kept = new Map(next.hosts.map(({ host, paths }) => [host, paths.map(({ path }) => path)]));
   return present.hosts.some(({ host, paths }) =>

@@ -9,17 +9,18 @@ import type { ProxyParts, ProxyState } from './proxy-state.ts';
 import { Reachability } from './reachability.ts';
 import type { Reporter } from './reporter.ts';
 
-/** The time between two looks at HAProxy and its connections while something is under way. */
+/** The interval at which HAProxy and its connections are polled during a change. */
 const lookMs = 250;
 const troubleMs = 1_000;
-/** Somebody else may restart or reload HAProxy, so it is asked at rest too. */
+/** The idle poll interval. Polling never stops, because others may restart or reload HAProxy. */
 const restMs = 5_000;
 /** A change takes two rounds of commands, and two more if a new worker comes in between. */
 const maxRounds = 4;
 
 /**
- * Keeps the tables in the file and in HAProxy as the addresses say, and lists the ports in use. It
- * never waits for a fetch, a check or a reload. Without records it keeps the last tables.
+ * Keeps the backend servers in the file and in HAProxy in line with the address records, and
+ * reports the ports in use. It never waits for a fetch, check or reload. Without etcd it changes
+ * nothing.
  */
 export class TableKeeper {
   readonly loop: ReconcileLoop;
@@ -27,16 +28,16 @@ export class TableKeeper {
   readonly #state: ProxyState;
   readonly #reporter: Reporter;
   readonly #reachability: Reachability | undefined;
-  /** They are ahead of the file while that cannot be written. */
+  /** The desired tables. They are newer than the file while the file cannot be written. */
   #tables: ProxyTables;
-  /** By `keyOf`. */
+  /** The servers whose ports are reported to etcd as in use, by `keyOf`. */
   readonly #listed: Map<string, ProxyServer>;
-  /** By `keyOf`: since when the looks have found a listed server unused. */
+  /** Since when each reported server has had no connection, by `keyOf`. */
   #unusedSince = new Map<string, number>();
-  /** By backend. */
+  /** Since when each backend without servers has been holding requests. */
   #holdingSince = new Map<string, number>();
 
-  /** @param onWorker - called when HAProxy has come, gone, or got another structure */
+  /** @param onWorker - called when HAProxy has started, stopped or loaded another structure */
   constructor(parts: ProxyParts, state: ProxyState, reporter: Reporter, onWorker: () => void) {
     this.#parts = parts;
     this.#state = state;
@@ -73,7 +74,7 @@ export class TableKeeper {
     return !isDeepStrictEqual(this.#plan(), this.#state.stored.tables);
   }
 
-  /** Lists the ports now, for an HAProxy that is about to get them. */
+  /** Reports the ports in use to etcd now, before HAProxy sends requests to them. */
   async list(signal: AbortSignal): Promise<void> {
     this.#reporter.publish([...this.#listed.values()]);
     await this.#reporter.flush(signal);
@@ -122,7 +123,7 @@ export class TableKeeper {
     const { structure, trial } = this.#state.stored;
     const tables = withHeirs(planned, this.#tables, structure, records);
     if (trial === null) return tables;
-    // A hold that began during a reload would stay with the old worker. The copies wait meanwhile.
+    // Keep the last servers during a reload, or held requests would be stuck in the old worker.
     const emptied = Object.entries(this.#tables).filter(
       ([backend, { servers }]) => servers.length > 0 && tables[backend]?.servers.length === 0,
     );
@@ -166,7 +167,7 @@ export class TableKeeper {
       : [...commands, { type: isLeaving ? 'leave' : 'stay' }];
   }
 
-  /** Takes the servers off the list that no table has, and that two looks have found without a connection. */
+  /** Stops reporting servers that are in no table and had no connection in two polls in a row. */
   async #release(used: ReadonlyMap<string, ProxyServer>, wasReloading: boolean): Promise<void> {
     const { host, clock } = this.#parts;
     const { running, unit, stored } = this.#state;

@@ -5,7 +5,7 @@ import { syncDirectory, unlessCode } from '@muster/host';
 /** An hourly backup. Its name is like `000017-2026-03-01T14.05Z.backup`. */
 export interface SavedBackup {
   readonly name: string;
-  /** It orders the backups, because the clock may have been wrong. */
+  /** The sequence number. Backups are ordered by it, because the clock may have been wrong. */
   readonly number: number;
   /** In ms since the epoch, to the minute. */
   readonly savedAt: number;
@@ -18,7 +18,7 @@ export function backupDirectory(state: string): string {
   return join(state, 'backups');
 }
 
-/** Returns the hourly backups, the newest first. Files with other names are the operator's. */
+/** Lists the hourly backups, newest first. It ignores other files, which are the operator's. */
 export async function listBackups(state: string): Promise<SavedBackup[]> {
   const names = await readdir(backupDirectory(state)).catch(unlessCode(['ENOENT'], []));
   const backups = names.flatMap((name) => {
@@ -30,9 +30,9 @@ export async function listBackups(state: string): Promise<SavedBackup[]> {
 }
 
 /**
- * Returns the backups that may go. The last six stay, and so does the last one of each of the last
- * seven days that have any. The present time has no say, so a wrong clock cannot make them all old.
- * @param backups - the newest first
+ * Returns the backups to delete, given all of them newest first. It retains the last six, and the
+ * last one of each of the last seven days that have any. The current time is not used, so a wrong
+ * clock cannot expire them all.
  */
 function surplusOf(backups: readonly SavedBackup[]): SavedBackup[] {
   const days = new Set<number>();
@@ -44,7 +44,7 @@ function surplusOf(backups: readonly SavedBackup[]): SavedBackup[] {
   });
 }
 
-/** Adds a backup. Older ones are removed only when it is whole on the disk. @returns its name */
+/** Saves a backup and returns its file name. Older ones are deleted only after it is on disk. */
 export async function saveBackup(
   state: string,
   chunks: AsyncIterable<Uint8Array>,
@@ -54,7 +54,7 @@ export async function saveBackup(
   const [newest] = await listBackups(state);
   const number = String((newest?.number ?? 0) + 1).padStart(6, '0');
   const name = `${number}-${new Date(now).toISOString().slice(0, 16).replace(':', '.')}Z.backup`;
-  // With a fixed name, the next backup replaces what a crash has left.
+  // With a fixed name, the next backup overwrites a partial file that a crash has left.
   const partial = join(directory, '.partial');
   await mkdir(directory, { recursive: true, mode: 0o700 });
   try {
@@ -75,9 +75,9 @@ export async function saveBackup(
 }
 
 /**
- * Takes the hourly backups of a cluster that this machine leaves out of use.
- * @param mayBeLast - no other machine is known to have the cluster's data
- * @returns the directory in which they are kept; null: there are none any more
+ * Deletes the hourly backups of a cluster that this machine leaves, or archives them.
+ * @param mayBeLast - no other machine is known to have the cluster's data, so they are archived
+ * @returns the directory of the archived backups, or null if none are left
  */
 export async function retireBackups(
   state: string,
@@ -92,7 +92,7 @@ export async function retireBackups(
     await rmdir(directory).catch(() => undefined);
     return null;
   }
-  // They stay on their file system, and the backups of a later cluster do not displace them.
+  // In a subdirectory they stay on their file system, and a later cluster cannot rotate them out.
   const aside = await mkdtemp(join(directory, 'old-'));
   for (const { name } of backups) await rename(join(directory, name), join(aside, name));
   return aside;

@@ -17,7 +17,7 @@ export interface BackupParts {
   };
   /** The client URL of this server's member of etcd. */
   readonly ownEndpoint: string;
-  /** Returns the highest revision that this musterd has seen. null: it has seen none. */
+  /** Returns the highest etcd revision that this musterd has seen, or null if it has seen none. */
   readonly knownRevision: () => Revision | null;
   readonly prefix: string;
   readonly state: string;
@@ -26,7 +26,7 @@ export interface BackupParts {
 }
 
 export interface BackupTrees {
-  /** Gets a tree onto this machine's disk, if need be from another machine. */
+  /** Ensures that a tree is on this machine's disk, and fetches it from another machine if not. */
   readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
   readonly send: TreeStore['send'];
 }
@@ -42,18 +42,18 @@ interface Answer {
   readonly status: MemberStatus;
 }
 
-/** etcd prepares files of 64 MB for its log. */
+/** The disk space for etcd's write-ahead log, which is preallocated in files of 64 MB. */
 const logBytes = 128 * 1024 ** 2;
 
-/** Returns how many bytes are lacking to write a copy of the database without making the disk low. */
+/** Returns how many more free bytes the disk needs to take a copy of the database safely. */
 export async function lackOfRoom(state: string, databaseBytes: number): Promise<number> {
   const { bavail, bsize } = await statfs(state);
   return Math.max(0, 4 * databaseBytes + logBytes - bavail * bsize);
 }
 
 /**
- * Chooses this server's member if it is up to date, and otherwise the one with the newest data.
- * @throws {StoreUnavailableError} if no member answers
+ * Opens this server's etcd member if it is up to date, or else the member with the newest data.
+ * @throws {StoreUnavailableError} if no member responds
  */
 export async function openOrigin(parts: BackupParts): Promise<Origin> {
   const { admin, ownEndpoint } = parts;
@@ -84,7 +84,7 @@ export async function openOrigin(parts: BackupParts): Promise<Origin> {
   return { data: admin.dataAt(best.endpoint), status: best.status };
 }
 
-/** Yields a backup without trees, for a reader that is as fast as the disk. */
+/** Streams a backup without trees. The reader must be fast, as etcd's snapshot stays open. */
 export async function* packWithoutFiles(
   parts: BackupParts,
   origin: Origin,
@@ -94,7 +94,7 @@ export async function* packWithoutFiles(
   yield* packBackup({ manifest, snapshot: await takeSnapshot(origin), trees: [] }, signal);
 }
 
-/** Returns the source of `GET /v1/backup`. */
+/** Returns the function that streams the response body of `GET /v1/backup`. */
 export function backupSource(parts: BackupParts, trees: BackupTrees): BackupSource {
   return async function* (files, signal) {
     const origin = await openOrigin(parts);
@@ -102,7 +102,7 @@ export function backupSource(parts: BackupParts, trees: BackupTrees): BackupSour
     try {
       let manifest = await manifestOf(parts, origin);
       let snapshot = await takeSnapshot(origin);
-      // A slow client must not hold up etcd. On a tight disk, a backup matters more than that.
+      // Spool the snapshot so that a slow client cannot block etcd, unless the disk is too full.
       spool = await openSpool(parts.state, snapshot.bytes);
       if (spool !== null) {
         await writeFile(spool, snapshot.chunks, { signal });
@@ -143,7 +143,7 @@ async function takeSnapshot({ data }: Origin): Promise<EtcdSnapshot> {
   return { bytes, chunks: checkedSnapshot(chunks, mismatch) };
 }
 
-/** Returns a file without a name, which goes with this process. null: the disk cannot take it. */
+/** Opens an unlinked temporary file. Returns null if the disk cannot take `bytes` more. */
 async function openSpool(state: string, bytes: number): Promise<FileHandle | null> {
   if ((await lackOfRoom(state, bytes)) > 0) return null;
   const path = join(state, `backup.${randomUUID()}.tmp`);
@@ -153,8 +153,8 @@ async function openSpool(state: string, bytes: number): Promise<FileHandle | nul
 }
 
 /**
- * Gets all trees that the snapshot needs onto this machine. The record of a tree stays for an hour
- * after its last use, so the records that are read right after a snapshot include all of these.
+ * Fetches all trees that the snapshot refers to. The record of a tree stays for an hour after its
+ * last use, so the records that are read right after the snapshot include all of those trees.
  */
 async function gatherTrees(
   data: MemberData,
@@ -187,7 +187,7 @@ function assertNoneNeeded(missing: readonly MissingTree[]): void {
   throw new HttpError(409, 'tree-missing', message);
 }
 
-/** Only one manifest is in memory at a time. */
+/** Yields the trees lazily, so that only one manifest is in memory at a time. */
 async function* toPack(
   digests: readonly Digest[],
   { provide, send }: BackupTrees,

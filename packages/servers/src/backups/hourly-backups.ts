@@ -9,7 +9,7 @@ import type { BackupParts } from './backup-maker.ts';
 
 interface HourlyParts extends BackupParts {
   readonly isEnabled: () => boolean;
-  /** undefined: the backups are off. */
+  /** Receives the state of the hourly backups, or undefined if they are disabled. */
   readonly report: (health: BackupHealth | undefined) => void;
 }
 
@@ -19,23 +19,23 @@ const retryMs = 300_000;
 /** Saves a backup to this server's disk each hour, if the data has changed. */
 export class HourlyBackups {
   readonly #parts: HourlyParts;
-  /** When the next attempt is due, in boot-clock ms. null: the disk has not been read yet. */
+  /** When the next attempt is due, in boot-clock ms. Null until the existing backups are listed. */
   #dueAt: number | null = null;
   #health: BackupHealth = { savedAt: null };
-  /** The last backup of this musterd, with the fingerprint of the data right before it. */
+  /** The last backup that this process saved, and the fingerprint of etcd's data just before. */
   #last: { readonly name: string; readonly fingerprint: string } | null = null;
 
   constructor(parts: HourlyParts) {
     this.#parts = parts;
   }
 
-  /** Does what is due. It can be called at any time, and reports its failures itself. */
+  /** Saves a backup if one is due. It may be called at any time, and reports failures itself. */
   async pass(signal: AbortSignal): Promise<void> {
     const { clock, log, state, isEnabled, knownRevision, report } = this.#parts;
     if (!isEnabled()) return report(undefined);
     try {
       this.#dueAt ??= this.#resume(await listBackups(state));
-      // Backups of a store that is not this cluster's would displace the good ones.
+      // Without a known revision the store may be foreign, and its backups would displace ours.
       if (clock.monotonic() >= this.#dueAt && knownRevision() !== null) await this.#attempt(signal);
     } catch (error) {
       if (signal.aborted) return;
@@ -47,7 +47,7 @@ export class HourlyBackups {
     report(this.#health);
   }
 
-  /** Returns when the first attempt is due, so that restarts of musterd add no backups. */
+  /** Schedules the first attempt an hour after the newest backup, so that restarts add none. */
   #resume([newest]: readonly SavedBackup[]): number {
     const { clock } = this.#parts;
     this.#health = { savedAt: newest?.savedAt ?? null };
@@ -59,7 +59,7 @@ export class HourlyBackups {
     const { clock, log, state } = this.#parts;
     const origin = await openOrigin(this.#parts);
     try {
-      // The backups from before a restore matter most until somebody has accepted it.
+      // Until a restore is accepted, new backups must not rotate out those from before it.
       if (isHeld(await origin.data.restore())) {
         this.#health = { savedAt: this.#health.savedAt };
         this.#dueAt = clock.monotonic() + retryMs;
@@ -86,7 +86,7 @@ export class HourlyBackups {
   }
 }
 
-/** The directory may be a file system of its own. */
+/** Checks the free space in the backup directory itself, which may be a separate file system. */
 async function assertRoom(directory: string, databaseBytes: number): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const lack = await lackOfRoom(directory, databaseBytes);

@@ -9,7 +9,7 @@ import { stopOrphan, recordProcess } from './orphan-process.ts';
 
 const startLimitMs = 30_000;
 const stopLimitMs = 5000;
-/** If etcd runs for this time, the delay before its next start is short again. */
+/** Once etcd has run for this long, its restart backoff is reset. */
 const settledMs = 60_000;
 
 /** The etcd of `--dev` could not be started. */
@@ -20,7 +20,7 @@ class DevEtcdError extends MusterError {
 export interface DevEtcd {
   /** A unix socket. Only users who may enter the state directory can connect. */
   readonly endpoint: string;
-  /** Ends etcd permanently. */
+  /** Stops etcd without restarting it. */
   stop(): Promise<void>;
   /** Resolves when etcd has ended after `stop`. Until then it is restarted whenever it ends. */
   readonly exited: Promise<void>;
@@ -34,9 +34,8 @@ interface DevEtcdOptions {
 }
 
 /**
- * Starts an etcd for a cluster of one machine. Resolves when etcd answers.
- * @throws {DevEtcdError} with the last lines of etcd's log if it ends or does not answer within 30
- *   s
+ * Starts an etcd for a cluster of one machine. Resolves when etcd is healthy.
+ * @throws {DevEtcdError} with the end of etcd's log if it exits or is not healthy within 30 s
  */
 export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   const { clock, log } = options;

@@ -29,7 +29,7 @@ const etcdArguments = [
 
 const maxLines = 10;
 
-/** Returns the etcd of muster's package, or else the one in PATH. */
+/** Returns the path of the etcd in muster's package, or else `etcd`, to be found in PATH. */
 export function etcdProgram(): string {
   const packaged = '/usr/lib/muster/etcd';
   return existsSync(packaged) ? packaged : 'etcd';
@@ -37,11 +37,11 @@ export function etcdProgram(): string {
 
 /** An etcd process. */
 export interface EtcdChild {
-  /** undefined if etcd could not be started; `exit` then has the reason. */
+  /** Undefined if etcd could not be started. `exit` then has the reason. */
   readonly pid: number | undefined;
-  /** Resolves with the way in which etcd ended, for example `status 1`. Never rejects. */
+  /** Resolves with a description of etcd's exit, for example `status 1`. Never rejects. */
   readonly exit: Promise<string>;
-  /** Returns the exit status. null: etcd runs, or was ended by a signal. */
+  /** Returns the exit status, or null if etcd still runs or was killed by a signal. */
   status(): number | null;
   /** Returns the last lines of etcd's log. */
   lastLines(): readonly string[];
@@ -83,10 +83,7 @@ export function spawnEtcd(directory: string, log: Log): EtcdChild {
   };
 }
 
-/**
- * Passes on nothing else: variables such as ETCD_… would configure etcd, and with NOTIFY_SOCKET it
- * would send messages to systemd on behalf of musterd.
- */
+/** Returns a minimal environment, because inherited ETCD_… variables would configure etcd. */
 function etcdEnvironment(): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = { PATH: process.env['PATH'] };
   // On other architectures than x64, etcd 3.4 starts only with this variable.

@@ -2,7 +2,7 @@ import { readFile, readlink, realpath, rm } from 'node:fs/promises';
 import type { Clock, Log } from '@muster/core';
 import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 
-/** Records the process that uses a directory, so that the next musterd can stop it. */
+/** Writes etcd's pid and start time to `path`, so that the next musterd can stop that process. */
 export async function recordProcess(path: string, pid: number): Promise<void> {
   const identity = await identifyProcess(pid);
   if (identity !== null) await writeFileAtomically(path, JSON.stringify(identity), 0o600);
@@ -49,7 +49,7 @@ async function runsIn({ pid }: ProcessIdentity, directory: string): Promise<bool
   return cwd !== null && cwd === (await realpath(directory).catch(isGone));
 }
 
-/** Returns null if there is no valid record. etcd's own lock then still protects its data. */
+/** Parses the pid file, or returns null. Without it, etcd's own lock still protects the data. */
 function parseIdentity(text: string | null): ProcessIdentity | null {
   const match = /^\{"pid":(\d+),"startTicks":(\d+)\}$/.exec(text ?? '');
   return match === null ? null : { pid: Number(match[1]), startTicks: Number(match[2]) };

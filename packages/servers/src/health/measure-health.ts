@@ -15,7 +15,7 @@ interface OwnServer {
   readonly maintenance: Pick<EtcdAdmin['maintenance'], 'status'>;
 }
 
-/** Checks this server's member of etcd, its disk and its certificates. It never rejects. */
+/** Measures this server's etcd member, free disk space and certificate expiry. Never rejects. */
 export async function measureHealth(own: OwnServer): Promise<MeasuredHealth> {
   const { machine, address, state } = own;
   const [member, freeBytes, certificateExpiresAt] = await Promise.all([

@@ -3,7 +3,7 @@ import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import type { ReportedHealth, ServerHealth } from '@muster/core/recovery';
 
-/** The part of a server's health that its check finds out. */
+/** The fields of a server's health that its periodic health check measures. */
 export type MeasuredHealth = Omit<ServerHealth, keyof ReportedHealth>;
 
 /** Collects what the loops of musterd know about the health of this server. */
@@ -12,12 +12,12 @@ export class OwnHealth {
   #reported: ReportedHealth = {};
   #measured: MeasuredHealth | null = null;
 
-  /** The figures are those of the last check, not rounded. null: this is no server, or no check has ended. */
+  /** Returns the latest health, unrounded. Null on a worker, and before the first health check. */
   current(): ServerHealth | null {
     return this.#measured && { ...this.#measured, ...this.#reported };
   }
 
-  /** Replaces the given parts, and keeps the others. A part that is `undefined` is removed. */
+  /** Merges these fields into the health. A field that is `undefined` is removed. */
   report(parts: ReportedHealth): void {
     const merged = { ...this.#reported, ...parts };
     if (JSON.stringify(merged) === JSON.stringify(this.#reported)) return;
@@ -31,7 +31,7 @@ export class OwnHealth {
     this.#changed.call();
   }
 
-  /** Calls the listener when `current` has changed, which its figures may do at each check. */
+  /** Calls the listener when `current()` changes, which may happen at every health check. */
   onChange(listener: () => void): Unsubscribe {
     return this.#changed.add(listener);
   }

@@ -3,9 +3,9 @@ import { exchange } from '@muster/client';
 import { parseRecord } from '@muster/core';
 
 /**
- * Asks an etcd for its version at the port for its peers, which it serves from its start.
+ * Fetches an etcd's version from its peer port, which responds even before etcd has a quorum.
  * @param tls - a server's certificate for etcd
- * @returns null if it does not answer
+ * @returns null if etcd does not respond
  */
 export async function peerVersion(
   url: string,

@@ -7,25 +7,25 @@ interface Admin {
   readonly roster: EtcdAdmin['roster'];
 }
 
-/** A report outlasts two renewals that fail. */
+/** The TTL of the health record's lease. It is long enough to survive two failed renewals. */
 const ttlSeconds = 30;
 const renewalLimitMs = 2000;
 
-/** A figure counts as changed if it differs by this share and by this much from the stored one. */
+/** A size is written again only if it differs from the stored one by both of these amounts. */
 const step = { share: 0.1, bytes: 4 << 20 };
 
 /** Keeps `roster/health/<machine>` up to date, with as few writes as possible. */
 export class HealthReporter {
   readonly #admin: Admin;
   #lease: string | null = null;
-  /** The stored report is on the lease of an earlier musterd, until this one has written it. */
+  /** False until the record is written on `#lease`. Before that, it is on an older lease. */
   #isOnLease = false;
 
   constructor(admin: Admin) {
     this.#admin = admin;
   }
 
-  /** Has to be called every 10 s. @throws as `Store.txn` */
+  /** Renews the lease and stores significant changes. Call it every 10 s. Throws as `Store.txn`. */
   async report(health: ServerHealth): Promise<void> {
     const { store, roster } = this.#admin;
     if (
@@ -43,8 +43,8 @@ export class HealthReporter {
 }
 
 /**
- * Compares with the stored figures instead of rounding, because a figure at the border between two
- * rounded ones would be written again and again.
+ * Whether the health has changed enough to be written. Sizes are compared with the stored ones
+ * instead of being rounded, because a size near a rounding boundary would be written repeatedly.
  */
 function isNews(health: ServerHealth, stored: ServerHealth): boolean {
   const before = figuresOf(stored);

@@ -4,12 +4,12 @@ import type { Clock } from '@muster/core';
 import { isMemberDown } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 
-/** A server looks every 10 s. Other machines look only when they are asked. */
+/** How long a survey is cached. Servers refresh it every 10 s, and other machines on demand. */
 const maxAgeMs = 20_000;
-/** Members that are well answer within this time. */
+/** How long to wait for a new survey if a member was down. Healthy members respond sooner. */
 const recheckMs = 200;
 
-/** Keeps the last survey of the servers, so that a silent one delays only those who ask for it. */
+/** Caches the status of all servers, so that an unresponsive one delays only explicit surveys. */
 export class ServerWatch implements ServerSource {
   readonly isManaged: boolean;
   readonly #survey: () => Promise<ServerSurvey>;
@@ -23,7 +23,7 @@ export class ServerWatch implements ServerSource {
     this.#clock = options.clock;
   }
 
-  /** null: there is no survey, or it is too old. */
+  /** The cached survey, or null if there is none or it has expired. */
   get last(): ServerSurvey | null {
     const last = this.#last;
     return last !== null && this.#clock.monotonic() - last.at <= maxAgeMs ? last.survey : null;
@@ -45,7 +45,7 @@ export class ServerWatch implements ServerSource {
     if (!this.isManaged) return null;
     const { last } = this;
     if (last === null) await this.#lookFor(limitMs);
-    // A server that is back must not be called down, for example at the end of its reboot.
+    // Check again, so that a server that has just returned from a reboot is not reported as down.
     else if (this.#looking === null && hasDownMember(last)) await this.#lookFor(recheckMs);
     return this.last;
   }

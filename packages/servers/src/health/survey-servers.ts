@@ -3,11 +3,11 @@ import { turnHolder } from '@muster/core/recovery';
 import type { SeenMember, SeenServer, ServerHealth, ServerSurvey } from '@muster/core/recovery';
 import type { AskedMember, EtcdAdmin, Roster } from '@muster/registry';
 
-/** The calls by which a server learns about the others when etcd cannot tell. They never reject. */
+/** Requests that go directly to other servers when etcd cannot be used. They never reject. */
 export interface DirectCalls {
-  /** Asks the musterd at each address, and leaves out those that do not answer. */
+  /** Fetches the health from the musterd at each address, and omits those that do not respond. */
   reports(addresses: readonly string[]): Promise<readonly ServerHealth[]>;
-  /** Returns the version of an etcd that runs, although it may serve no clients. null: none runs. */
+  /** Returns the version of a running etcd, even one without a quorum. Null if none is running. */
   peerVersion(address: string): Promise<string | null>;
 }
 
@@ -19,7 +19,7 @@ export interface SurveySources {
   /** The addresses of the voters, as this machine has stored them. */
   readonly knownVoters: () => readonly string[];
   readonly own: () => ServerHealth | null;
-  /** null: this machine is a worker, whose certificate does not allow them. */
+  /** Null on a worker, whose certificate does not permit direct requests to servers. */
   readonly direct: DirectCalls | null;
 }
 
@@ -37,9 +37,9 @@ export async function surveyMembers({ survey }: SurveySources['admin']): Promise
 }
 
 /**
- * Lists the servers of a cluster whose etcd muster runs. Without a majority it goes by the last
- * roster that was read, and after a boot by the stored addresses.
- * @throws {StoreUnavailableError} only if etcd refuses this machine
+ * Lists the servers of a cluster whose etcd muster runs. Without a quorum it uses the last list of
+ * servers that was read, or after a boot the addresses on disk.
+ * @throws {StoreUnavailableError} only if etcd denies this machine access
  */
 export async function surveyServers(sources: SurveySources): Promise<ServerSurvey> {
   const { admin, knownVoters, own, direct } = sources;
@@ -74,7 +74,7 @@ function unlistedVoter(host: string): Member {
   };
 }
 
-/** An etcd that has started without a majority serves no clients until it has one. */
+/** Marks members as responding if their peer port does. Without a quorum they serve no clients. */
 function withWaiting(members: readonly Member[], direct: DirectCalls): Promise<Member[]> {
   const ask = async (member: Member): Promise<Member> => {
     const version = member.answers ? null : await direct.peerVersion(member.host);
@@ -83,7 +83,7 @@ function withWaiting(members: readonly Member[], direct: DirectCalls): Promise<M
   return Promise.all(members.map(ask));
 }
 
-/** @param reports - the first report of a machine counts */
+/** Matches each server with its etcd member and with the first health report of its machine. */
 function join(
   roster: Roster | null,
   members: readonly Member[],

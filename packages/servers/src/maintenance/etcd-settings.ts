@@ -5,8 +5,8 @@ import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import { etcdDefaults, etcdSecurity, sanVariables } from '../members/local-etcd.ts';
 
 /**
- * Returns the `etcd.env` that this version of etcd should have. Only the variables that protect etcd
- * are overwritten, and missing defaults are added. All other lines stay as they are.
+ * Returns the `etcd.env` that this version of etcd should have. Only the security settings are
+ * overwritten, and missing defaults are added. All other lines stay as they are.
  */
 export function wantedSettings(text: string, state: string, version: string): string {
   const security = etcdSecurity(state, version);
@@ -24,7 +24,7 @@ export function wantedSettings(text: string, state: string, version: string): st
   return added === '' || kept.endsWith('\n') ? kept + added : `${kept}\n${added}`;
 }
 
-/** Changes `etcd.env` on trial. Until `keep`, the old text is beside it, also for the next musterd. */
+/** Updates `etcd.env`. Until `keep` is called, even a later musterd can `undo` the update. */
 export class EtcdSettings {
   readonly #state: string;
   readonly #path: string;
@@ -52,8 +52,9 @@ export class EtcdSettings {
   }
 
   /**
-   * Puts the old text back, unless somebody else has written the file since, as `set-address` does.
-   * @returns whether it did
+   * Restores the old `etcd.env`, unless something else, such as `set-address`, has changed it
+   * since.
+   * @returns whether the file was restored
    */
   async undo(): Promise<boolean> {
     const trial = await readFileIfPresent(this.#trial);

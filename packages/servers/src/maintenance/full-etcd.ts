@@ -4,7 +4,7 @@ import { isDatabaseFull, pauseRisk } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
 import type { LocalMember } from './local-member.ts';
 
-/** An alarm that keeps coming back is disarmed no more often, and futile work repeated no sooner. */
+/** The minimum interval between disarming the alarm twice, or two useless defragmentations. */
 const repeatMs = 10 * 60_000;
 
 const remedy =
@@ -25,25 +25,25 @@ export interface FullEtcdOptions {
 
 type Answer = MemberStatus & { readonly endpoint: string };
 
-/** The status of a member before a defragmentation, when that ended, and why it has failed. */
+/** A defragmentation: the member's status before it, its end time, and its error if it failed. */
 type Attempt = MemberStatus & {
   readonly at: number;
   readonly problem: string | null;
-  /** The attempt before it was at the same revision. */
+  /** Whether the previous defragmentation was at the same etcd revision. */
   readonly isRepeated: boolean;
 };
 
 /**
- * Frees an etcd that has raised its quota alarm. It grants no lease and stores no turn then, so every
- * server runs this, and they agree by reading the same sizes: the first member by id whose file is
- * too large is defragmented by its own server, and the others wait for that.
+ * Frees space in an etcd that has raised its quota alarm. Such an etcd grants no lease and stores
+ * no turn, so every server runs this. They coordinate by reading the same sizes: the first member
+ * by id whose database is too large is defragmented by its own server, and the others wait.
  */
 export class FullEtcd {
   readonly #options: FullEtcdOptions;
   #compacted: Revision = 0;
-  /** What this server waits for, and since when, in boot-clock ms. */
+  /** Maps each condition that this server waits on to when it was first seen, in boot-clock ms. */
   #since = new Map<string, number>();
-  /** By member: this server's last attempt to defragment it. */
+  /** This server's last attempt to defragment each member, by member id. */
   readonly #tried = new Map<string, Attempt>();
   #disarmedAt = 0;
   #lastWhy: string | null = null;
@@ -52,12 +52,12 @@ export class FullEtcd {
     this.#options = options;
   }
 
-  /** What was in the way of the last step. */
+  /** The reason why the last step was blocked, or null if it was not. */
   get why(): string | null {
     return this.#lastWhy;
   }
 
-  /** Has to be called when there is no alarm. */
+  /** Forgets the state of the recovery. Call it whenever etcd has no quota alarm. */
   reset(): void {
     this.#since.clear();
     this.#tried.clear();
@@ -65,9 +65,9 @@ export class FullEtcd {
   }
 
   /**
-   * Makes one step.
+   * Takes the next step of the recovery: compacts, defragments a member or disarms the alarm.
    * @param isConfirmed - an operator accepts that units with `OnPartition=stop` may stop
-   * @returns what is in its way; null: it goes on, or waits only for another server's step
+   * @returns the blocker, or null if the recovery makes progress or waits for another server
    */
   async relieve(isConfirmed: boolean, signal: AbortSignal): Promise<string | null> {
     const why = await this.#step(isConfirmed, signal);
@@ -94,14 +94,14 @@ export class FullEtcd {
       this.#since.set(condition, since);
       return now - since >= ms;
     };
-    // A member that is being defragmented is as silent as a dead one.
+    // A member does not respond while it is defragmented, so wait before treating it as dead.
     const silent = members.filter(({ clientUrl }, i) => clientUrl !== null && statuses[i] === null);
     const busy = silent.filter(({ id }) => !hasLasted(`${id} is silent`, patienceMs));
     if (busy.length > 0) return null;
     const quotaBytes = await this.#options.quotaBytes();
     const next = answers.find((status) => isDatabaseFull({ member: { ...status, quotaBytes } }));
     if (next === undefined) return this.#disarm();
-    // The compaction goes on in the background, and shortens the defragmentation.
+    // Wait for the background compaction to finish, because it shortens the defragmentation.
     if (!hasLasted(`${next.id} uses ${next.usedBytes}`, 1)) return null;
 
     const voters = members.filter(({ isLearner }) => !isLearner).length;
@@ -133,8 +133,8 @@ export class FullEtcd {
     if (tried?.problem != null) {
       if (at - tried.at < patienceMs) return tried.problem;
     } else if (tried !== undefined && usedBytes > 0.95 * tried.usedBytes) {
-      // A full etcd may not count the last freed pages, but only a removal raises its revision.
-      // The first attempt after a removal may have come before the end of its compaction.
+      // A full etcd may not count recently freed pages, but a higher revision proves a deletion.
+      // The first attempt after a deletion may have run before its compaction had finished.
       const mayHelp = revision > tried.revision || !tried.isRepeated;
       if (at - tried.at < (mayHelp ? patienceMs : repeatMs))
         return `the member at ${endpoint} stays above 80 % of its quota; ${remedy}`;

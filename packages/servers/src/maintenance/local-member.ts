@@ -16,15 +16,15 @@ export interface LocalMemberOptions {
   readonly endpoint: string;
   readonly admin: Pick<EtcdAdmin, 'maintenance'>;
   readonly clock: Clock;
-  /** As `installedEtcd`. */
+  /** Returns the version of the installed etcd, or null if none is installed. */
   readonly installed: () => Promise<string | null>;
   /** Restarts etcd's service, but does not start one that somebody has stopped. */
   readonly tryRestart: () => Promise<unknown>;
-  /** How long a member may take to come back. */
+  /** How long to wait for the member to rejoin the cluster after a restart. */
   readonly returnMs: number;
 }
 
-/** Finds out what this server's member of etcd needs, and does that. It does not ask whether it may. */
+/** Restarts or defragments this server's etcd member. The caller decides when that is safe. */
 export class LocalMember {
   readonly #options: LocalMemberOptions;
   readonly #settings: EtcdSettings;
@@ -35,12 +35,12 @@ export class LocalMember {
     this.#settings = new EtcdSettings(options.state);
   }
 
-  /** null: the member does not answer. */
+  /** Returns null if the member does not respond. */
   status(): Promise<MemberStatus | null> {
     return this.#options.admin.maintenance.status(this.#options.endpoint).catch(() => null);
   }
 
-  /** @param isFresh - runs `etcd --version` even if that was done a moment ago */
+  /** Returns the maintenance that the member needs. `isFresh` bypasses the cached etcd version. */
   async due(status: MemberStatus, isFresh = false): Promise<DueMaintenance | undefined> {
     const { version: running, databaseBytes, usedBytes } = status;
     const installed = await this.#installedVersion(running, isFresh);
@@ -57,10 +57,7 @@ export class LocalMember {
     return problem === null ? { work: 'defragment' } : { work: 'defragment', problem };
   }
 
-  /**
-   * Restarts the member with the installed etcd and the wanted settings.
-   * @returns why that has failed; null: it is back
-   */
+  /** Restarts the member with the installed etcd and updated settings. Returns an error or null. */
   async restart(signal: AbortSignal): Promise<string | null> {
     const installed = await this.#options.installed();
     if (installed === null) return 'no etcd is installed';
@@ -74,15 +71,15 @@ export class LocalMember {
     return problem;
   }
 
-  /** @returns why that has failed; null: it is done */
+  /** Defragments the member. Returns an error message, or null on success. */
   async defragment(status: MemberStatus, signal: AbortSignal): Promise<string | null> {
     const { state, endpoint, admin } = this.#options;
     const problem = await this.#roomProblem(status);
     if (problem !== null) return problem;
     if (!status.isLearner)
       return admin.maintenance.defragment(endpoint).then(() => null, messageOf);
-    // A learner refuses the call. muster-etcd.service runs etcdutl before etcd if it finds this file,
-    // so that the member comes back even if musterd dies.
+    // A learner refuses the call. If this file exists, muster-etcd.service runs etcdutl before it
+    // starts etcd, so that the member comes back even if musterd dies.
     const request = join(state, 'etcd/defragment');
     await writeFile(request, '');
     const result = await this.#restartService(signal);
@@ -90,13 +87,13 @@ export class LocalMember {
     return result;
   }
 
-  /** Takes back settings whose trial an earlier pass or musterd has not ended. They are then due again. */
+  /** Rolls back an unconfirmed update of `etcd.env` that an earlier pass or musterd has left. */
   async undoTrial(): Promise<void> {
     if ((await this.#settings.undo()) && (await this.status()) === null)
       await this.#options.tryRestart();
   }
 
-  /** @returns why the member is not back; null: it follows a leader */
+  /** Waits until the member has a leader again. Returns null then, or a message on timeout. */
   async untilBack(signal: AbortSignal): Promise<string | null> {
     const { clock, returnMs } = this.#options;
     const until = clock.monotonic() + returnMs;

@@ -10,18 +10,18 @@ import type { TurnOptions } from './turns.ts';
 type MaintainerOptions = Omit<TurnOptions & FullEtcdOptions & LocalMemberOptions, 'local'> & {
   /** False on a clone of a server, and on a server that the cluster has taken out. */
   readonly isOwnMember: () => Promise<boolean>;
-  /** The pauses between two passes, with and without work in sight. */
+  /** The interval between two passes, while maintenance is pending and while it is not. */
   readonly pauseMs: { readonly busy: number; readonly idle: number };
 };
 
-/** The loop by which a server maintains its member of etcd, and the leader gives the turns for that. */
+/** Maintains this server's etcd member. On the leader, it also decides whose turn is next. */
 export class Maintainer {
   readonly #options: MaintainerOptions;
   readonly #local: LocalMember;
   readonly #turns: Turns;
   readonly #full: FullEtcd;
   readonly #loop: ReconcileLoop;
-  /** An operator has agreed to a pause of the full etcd. It counts until the alarm ends, or nothing helps. */
+  /** An operator has allowed pausing the full etcd. Reset when the alarm ends or on a blocker. */
   #isReliefConfirmed = false;
   #isLeading = false;
 
@@ -51,7 +51,7 @@ export class Maintainer {
     this.#isLeading = isLeading;
   }
 
-  /** Says what maintenance does or waits for. */
+  /** Returns what the maintenance of etcd is currently doing, or what blocks it. */
   async plan(): Promise<TurnPlan> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.plan();
     const about = { machine: this.#options.machine, work: 'defragment' } as const;
@@ -60,7 +60,7 @@ export class Maintainer {
     return { type: 'blocked', ...about, why: `etcd is full: ${why}` };
   }
 
-  /** Begins the next work on an operator's request, even if that stops units with `OnPartition=stop`. */
+  /** Starts the next maintenance for an operator, even if units with `OnPartition=stop` stop. */
   async confirm(): Promise<TurnPlan> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.give(true);
     this.#isReliefConfirmed = true;
@@ -68,11 +68,11 @@ export class Maintainer {
     return { type: 'give', machine: this.#options.machine, work: 'defragment' };
   }
 
-  /** @returns whether to look again soon */
+  /** Returns whether the next pass should come soon. */
   async #pass(signal: AbortSignal): Promise<boolean> {
     const { admin, isOwnMember, report } = this.#options;
     if (!(await isOwnMember())) return false;
-    // This comes first, because the settings may be what keeps etcd down.
+    // Roll back unconfirmed settings first, because they may be what keeps etcd from starting.
     await this.#local.undoTrial();
     const status = await this.#local.status();
     if (status?.hasQuotaAlarm === true) {

@@ -23,9 +23,9 @@ export interface TurnOptions {
   readonly local: LocalMember;
   readonly clock: Clock;
   readonly log: Log;
-  /** Puts what is due into this server's report of its health. */
+  /** Publishes the pending maintenance in this server's health report. */
   readonly report: (due: DueMaintenance | undefined) => void;
-  /** A server keeps its turn so long after its work, so that clients and reports catch up. */
+  /** How long a server keeps its turn after the work, so that clients and reports catch up. */
   readonly settleMs: number;
 }
 
@@ -34,10 +34,10 @@ interface Look extends TurnFacts {
   readonly roster: Roster;
 }
 
-/** Gives the turns in which servers maintain their members of etcd, and uses those of this server. */
+/** Grants one server at a time the turn to maintain its etcd, and works in this server's turn. */
 export class Turns {
   readonly #options: TurnOptions;
-  /** How the last turn has ended. It is kept because etcd may be down and unable to store that. */
+  /** The result of the last turn. It is kept in memory because etcd may be down afterwards. */
   #outcome: { readonly of: number; readonly problem: string | null } | null = null;
 
   constructor(options: TurnOptions) {
@@ -50,8 +50,8 @@ export class Turns {
   }
 
   /**
-   * Gives the next turn, or ends that of a server that is gone. The leader calls it, and so does any
-   * server that an operator asks. Of two at once, only one gives a turn.
+   * Grants the next turn, or ends the turn of a server that is gone. The leader calls this, and so
+   * does any server that an operator asks. Of two concurrent calls, only one grants a turn.
    */
   async give(isConfirmed: boolean): Promise<TurnPlan> {
     const { admin, log } = this.#options;
@@ -68,7 +68,7 @@ export class Turns {
     return plan;
   }
 
-  /** Reports what is due here, and works if this server has the turn. @returns whether to look again soon */
+  /** Reports pending maintenance, and does it in this server's turn. True means to poll soon. */
   async use(status: MemberStatus | null, roster: Roster, signal: AbortSignal): Promise<boolean> {
     const { machine, admin, local, report } = this.#options;
     const due = status === null ? undefined : await local.due(status);
@@ -78,7 +78,7 @@ export class Turns {
       return due !== undefined && due.problem === undefined;
     }
     if (turn.problem !== undefined) {
-      // Somebody has mended it, for example with a reboot.
+      // End a failed turn if the member has been fixed since, for example by a reboot.
       if (status?.leader != null && due === undefined) await admin.turns.end(turn);
       else report({ work: turn.work, problem: turn.problem });
       return true;
@@ -95,18 +95,18 @@ export class Turns {
     return true;
   }
 
-  /** @returns why the work has failed; null: it is done, or the turn is given back unused */
+  /** Does the maintenance. Returns an error message, or null if it succeeded or was skipped. */
   async #work(turn: ServerTurn, signal: AbortSignal): Promise<string | null> {
     const { local, clock, log, report, settleMs } = this.#options;
     const { work, isConfirmed, modRevision } = turn;
-    // An earlier musterd may have begun the work.
+    // An earlier musterd may have begun the work, so wait until the member is back.
     const silence = await local.untilBack(signal);
     const status = await local.status();
     if (silence !== null || status === null) return silence;
     const due = await local.due(status, true);
     report(due);
     if (due?.work !== work || due.problem !== undefined) return null;
-    // The turn may be old, if this musterd was stopped.
+    // Check the turn again, because it may be stale if this musterd was stopped meanwhile.
     const look = await this.#look(modRevision);
     if (look.snapshot.serverTurn?.modRevision !== modRevision) return null;
     if (judgeTurn(look, turn, isConfirmed).type !== 'give') return null;
@@ -119,7 +119,7 @@ export class Turns {
     const after = await local.status();
     if (problem !== null || after === null) return problem ?? 'etcd has stopped answering again';
     const left = await local.due(after, true);
-    // Otherwise the member would be taken out again and again.
+    // If the same work is still due, fail the turn, or the member would be taken down repeatedly.
     if (left?.work === work)
       return 'it has had no effect; "systemctl cat muster-etcd" may differ from the unit of this version';
     report(left);

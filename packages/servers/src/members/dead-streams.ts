@@ -6,17 +6,17 @@ import { ports, readFileIfPresent } from '@muster/host';
 // write and does nothing else, so that all machines lose their leases. A stream is one of the
 // two lasting TCP connections over which a member sends to another.
 
-/** etcd has given up a blocked write after this time. */
+/** The time after which etcd has given up a blocked write to another member. */
 export const blockedWriteMs = 11_000;
 
 const lookEveryMs = 100;
-/** A backlog has reached its stream within this time. */
+/** The time that etcd needs at most to write its backlog of log entries to a connection. */
 const backlogMs = 1000;
 
-/** The bytes that the other side has not acknowledged, by the remote address of the connection. */
+/** Maps the remote address of each TCP connection to its number of unacknowledged bytes. */
 type DeadStreams = ReadonlyMap<string, number>;
 
-/** Returns the connections of peers to this machine's etcd on which the kernel retransmits. */
+/** Returns the connections to this machine's etcd peer port on which the kernel retransmits. */
 export async function readDeadStreams(): Promise<DeadStreams> {
   const tables = ['tcp', 'tcp6'].map((name) => readFileIfPresent(`/proc/net/${name}`));
   return parseDeadStreams((await Promise.all(tables)).join('\n'));
@@ -35,12 +35,12 @@ export function parseDeadStreams(table: string): DeadStreams {
 }
 
 /**
- * Waits until no write is blocked: each stream has ended, or still grows at its own pace. Even an
- * idle one gets a heartbeat every 1.7 s. The wait ends after 33 s in any case.
+ * Waits at most 33 s until no write of etcd is blocked: each stalled stream has closed, or its send
+ * queue still grows at its usual rate. Even an idle stream gets a heartbeat every 1.7 s.
  *
- * When one of the two streams to a member has ended, the next entry of etcd's log sends the whole
+ * When one of the two streams to a member has closed, the next entry of etcd's log sends the whole
  * backlog over the other one. `write` adds such an entry, so that the backlog blocks now, and not
- * during the removal.
+ * during the removal of the member.
  */
 export async function untilNoneIsBlocked(
   {

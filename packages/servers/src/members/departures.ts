@@ -14,11 +14,11 @@ interface DepartureParts {
 }
 
 /**
- * Does for machines that leave what they may not do themselves; it runs on the leader. A request is
- * removed last, so that the next leader repeats what was cut short.
+ * Runs on the leader, and drains or removes machines that leave, which they may not do themselves.
+ * A request is deleted last, so that the next leader repeats interrupted work.
  */
 export async function serveDepartures(parts: DepartureParts, roster: Roster): Promise<void> {
-  // A server has to be out of etcd first.
+  // A server is removed only after it has left the list of etcd's servers.
   const due = [...roster.departures].filter(
     ([id, step]) =>
       step === 'drain' ||
@@ -36,13 +36,13 @@ async function serve(parts: DepartureParts, machine: string, step: Departure): P
   if (step === 'drain') await writeDrain(writer, machine, {});
   else {
     const { machines } = (await registry.units.cluster()).snapshot();
-    // One that is still present loses its access all the same, and then its lease.
+    // A machine that is still present loses its access all the same, and then its lease.
     if (!machines.has(machine)) await forgetMachine(writer, machine);
     if (holder !== null) {
       await revokeCertificates({ registry: registry.access }, machine, { origin, why: 'revoked' });
       if (isManaged) await admin.users.remove(etcdUserOf(holder));
     }
-    // A later pass finds it absent, and forgets it.
+    // End the machine's presence. A later pass then finds it absent, and forgets it.
     if (machines.has(machine)) return admin.roster.endPresence(machine);
     log.info({ machine }, 'a machine has left the cluster');
   }

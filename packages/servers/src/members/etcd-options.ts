@@ -2,7 +2,7 @@ import { etcdAccess, etcdTlsOf, readEtcdTls } from '@muster/host';
 import type { EtcdLocation } from '@muster/host';
 import type { EtcdOptions } from '@muster/registry';
 
-/** Reads what a member needs to connect to etcd. */
+/** Returns the endpoints and TLS material with which this machine connects to etcd. */
 export async function readEtcdOptions(cluster: EtcdLocation, state: string): Promise<EtcdOptions> {
   const access = etcdAccess(cluster, state);
   const paths = etcdTlsOf(access);

@@ -18,19 +18,19 @@ const defaultQuotaBytes = 2 ** 31;
 export interface EtcdSetup {
   readonly name: string;
   readonly address: string;
-  /** Without data, etcd begins a new cluster. Otherwise it copies the data, or refuses to start. */
+  /** If set, an etcd without data creates a new cluster. If not, it joins one or fails to start. */
   readonly isNew?: true;
   /** The peer URLs of the other members. */
   readonly peers: readonly string[];
-  /** The id of a member that was added; for the first member any unique text. */
+  /** etcd's initial cluster token: the id of an added member, or any unique text for the first. */
   readonly token: string;
-  /** Absent: etcd's default. */
+  /** The size limit of the database. If absent, etcd's default applies. */
   readonly quotaBytes?: number;
 }
 
 /** The etcd of this server: its files below the state directory, and its service. */
 export class LocalEtcd {
-  /** Where `setAside` keeps the data. */
+  /** The directory to which `setAside` moves etcd's files. */
   readonly aside: string;
   /** The file with etcd's keys and values. */
   readonly database: string;
@@ -46,7 +46,7 @@ export class LocalEtcd {
     this.aside = join(state, 'etcd.old');
   }
 
-  /** Returns `EtcdSetup.token`; null: etcd is not set up. */
+  /** Returns the initial cluster token in `etcd.env`, or null if etcd is not set up. */
   async token(): Promise<string | null> {
     const text = await readFileIfPresent(this.#environment);
     return /^ETCD_INITIAL_CLUSTER_TOKEN=(.+)$/m.exec(text ?? '')?.[1] ?? null;
@@ -57,21 +57,22 @@ export class LocalEtcd {
     return quotaIn((await readFileIfPresent(this.#environment)) ?? '');
   }
 
-  /** Returns the limit with which etcd has started. The status of etcd 3.5 does not have it. */
+  /** Returns the quota of the running etcd, which the status of etcd 3.5 does not include. */
   async runningQuotaBytes(): Promise<number> {
-    // An older muster-etcd.service makes no copy, and a full disk leaves it empty.
+    // The service copies `etcd.env` at its start. The copy can be missing (older unit) or empty
+    // (full disk).
     const copy = (await readFileIfPresent(`${this.#environment}.started`)) ?? '';
     return copy === '' ? this.quotaBytes() : quotaIn(copy);
   }
 
-  /** Returns the address at which etcd listens when it starts; null: etcd is not set up. */
+  /** Returns the address at which etcd listens when it starts, or null if it is not set up. */
   async address(): Promise<string | null> {
     const text = await readFileIfPresent(this.#environment);
     const url = /^ETCD_INITIAL_ADVERTISE_PEER_URLS=["']?https:\/\/\[?([^\s\],]+)\]?:\d+/m;
     return url.exec(text ?? '')?.[1] ?? null;
   }
 
-  /** Replaces the address in all URLs, also in those that the operator has added. All else stays. */
+  /** Replaces the address in all URLs of `etcd.env`, including those that the operator added. */
   async setAddress(address: string): Promise<void> {
     const [text, former] = [await readFileIfPresent(this.#environment), await this.address()];
     if (text === null || former === null) return;
@@ -83,7 +84,7 @@ export class LocalEtcd {
     return existsSync(join(this.#directory, 'data/member/wal'));
   }
 
-  /** Keeps data that is there already, for example that of `musterd --dev`. */
+  /** Writes `etcd.env`. Existing data, for example that of `musterd --dev`, is kept. */
   async configure(setup: EtcdSetup): Promise<void> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const variables = Object.entries(etcdVariables(this.#state, setup, await installedEtcd()));
@@ -103,8 +104,8 @@ export class LocalEtcd {
 }
 
 /**
- * Renames a file or directory to `PATH.old`, if it exists. An older `PATH.old` becomes `PATH.old.N`,
- * with the first number that is free, so nothing is deleted. It can be repeated.
+ * Renames a file or directory to `PATH.old`, if it exists. An older `PATH.old` becomes
+ * `PATH.old.N`, with the first free number, so nothing is deleted. The call is idempotent.
  */
 export async function moveAside(path: string): Promise<void> {
   if (!existsSync(path)) return;

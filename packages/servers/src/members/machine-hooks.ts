@@ -7,7 +7,7 @@ import type { EtcdAdmin } from '@muster/registry';
 import { endpointAddresses } from './plan-members.ts';
 import { seatServer, stillServerError } from './seat-server.ts';
 
-/** The changes that a server makes in etcd when a machine joins, or its certificates are revoked. */
+/** Returns the hooks that update etcd when a machine joins or its certificates are revoked. */
 export function machineHooks(
   { prefix, etcd, machine: self }: Membership,
   { roster, users }: EtcdAdmin,
@@ -54,7 +54,7 @@ export function machineHooks(
     },
     revoke: async ({ id, role, etcdUser }, why) => {
       if (etcd !== null) return;
-      // The leader takes a server's vote first, and then its user.
+      // The leader removes a server's etcd member first, and then its etcd user.
       if (role === 'server' && why !== 'replaced') return roster.beginDeparture(id, 'remove');
       await users.remove(etcdUser);
       if (why === 'revoked') await roster.endPresence(id);
@@ -68,7 +68,7 @@ export function otherClusterError(): ConflictError {
   );
 }
 
-/** `MUSTER_EPOCH` would fall if the machine joined. Mostly, the server is an old one that has come back. */
+/** The error for joining a server with older data, which would make `MUSTER_EPOCH` decrease. */
 export function newerDataProblem(server: string): string {
   return `this machine has worked with newer data than ${server} has; run "musterctl join" on that server instead, or "musterctl recover --force" there if its data is to win`;
 }

@@ -18,12 +18,12 @@ export interface MemberChangesOptions {
 
 const startLimitMs = 10 * 60_000;
 
-/** With these words etcd refuses a change that it will accept some seconds later. */
+/** Matches the errors with which etcd refuses a change that it will accept some seconds later. */
 const tooEarly = /unhealthy cluster|in sync with leader|not enough started members/;
 
 /**
- * Changes the members of etcd; it runs on the leader. Each step is decided from what etcd says now,
- * so any leader can go on. If two act at once, etcd refuses the second change.
+ * Runs on the leader, and adds, promotes and removes etcd members. Each step is decided from etcd's
+ * current state, so any leader can continue. If two act at once, etcd refuses the second change.
  */
 export class MemberChanges {
   readonly #options: MemberChangesOptions;
@@ -35,13 +35,13 @@ export class MemberChanges {
     this.#options = options;
   }
 
-  /** Makes at most one change. @returns false if it has to be called again soon */
+  /** Makes at most one change. Returns true if nothing is left to do. */
   async step(before: Roster, signal: AbortSignal): Promise<boolean> {
     const { admin, log, isLeading } = this.#options;
     const { members, roster: store } = admin;
     const seen = await this.#look(before);
     const roster = await store.read();
-    // The members have to be those of this list of servers.
+    // Start over if the list of servers has changed while the members were read.
     if (roster.modRevision !== before.modRevision) return false;
     if (!this.#hasAskedWhoIsReady) {
       const servers = withoutOldReadiness(roster.servers, seen);
@@ -55,7 +55,7 @@ export class MemberChanges {
     if (step.type === 'remove' && seen.some(({ id, answers }) => id === step.id && !answers)) {
       const goingDown = await this.#goingDown(roster);
       await this.#untilRemovalCannotBlock(seen, signal);
-      // The plan may be half a minute old by now.
+      // The wait may have taken half a minute, so check that the plan is still valid.
       const now = await store.read();
       if (signal.aborted || !isLeading() || now.modRevision !== roster.modRevision) return false;
       if (!isDeepStrictEqual(await this.#goingDown(now), goingDown)) return false;
@@ -70,7 +70,11 @@ export class MemberChanges {
     return false;
   }
 
-  /** Only the streams of etcd's leader fill up, and this machine can see only those of its own member. */
+  /**
+   * Waits until removing a dead member cannot stall etcd. Only the connections of etcd's leader
+   * fill up, and this machine sees only those of its own member, so it makes that member the
+   * leader.
+   */
   async #untilRemovalCannotBlock(seen: readonly SeenMember[], signal: AbortSignal): Promise<void> {
     if ((await readDeadStreams()).size === 0) return;
     const { admin, membership, clock, log } = this.#options;
@@ -79,7 +83,7 @@ export class MemberChanges {
     const status = await admin.maintenance.status(own.clientUrl);
     const voters = seen.filter((each) => !each.isLearner && each.answers && each.goesDown !== true);
     const leader = seen.find(({ id }) => id === status.leader);
-    // If the own member cannot lead, any new leader helps, because its buffers are nearly empty.
+    // If the local member cannot lead, any new leader helps, because its buffers are nearly empty.
     const heir = voters.includes(own) ? own : voters.find((each) => each !== leader);
     if (leader?.clientUrl != null && heir !== undefined && heir !== leader) {
       await admin.maintenance

@@ -15,7 +15,7 @@ export async function ownKey(state: string): Promise<string> {
   return key;
 }
 
-/** etcd reads its certificate anew for each connection. */
+/** Writes this machine's certificates. etcd needs no restart: it reads them for each connection. */
 export async function saveCertificates(state: string, credentials: Credentials): Promise<void> {
   for (const use of ['etcd', 'api'] as const) {
     const texts = use === 'api' ? credentials : credentials.etcd;
@@ -26,7 +26,7 @@ export async function saveCertificates(state: string, credentials: Credentials):
   }
 }
 
-/** Returns a sentence if the certificate of this machine has expired. */
+/** Returns an error message if the certificate of this machine has expired, or else null. */
 export async function expiryProblem(state: string, now: number): Promise<string | null> {
   const end = expiryOf(await readFile(tlsPaths(state, 'api').cert, 'utf8'));
   if (now < end) return null;

@@ -20,7 +20,7 @@ export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Prom
   const { admin, etcd, machine, log } = parts;
   const own = roster.servers.find((server) => server.machine === machine);
   if (own === undefined) return true;
-  // A clone has another address. It would report its own missing data as those of its original.
+  // Do nothing on a cloned machine, which would report its missing data as the original's loss.
   if (!(await isOwnAddress(own.address))) return false;
   const members = await admin.members.list();
   const member = memberOf(own, members);
@@ -45,7 +45,7 @@ export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Prom
   // A member that has run before must not start again without its data, or it could vote twice.
   const lostMember = member !== undefined && (token === null || !etcd.hasData()) ? member.id : null;
   if (!own.isReady || own.lostMember !== lostMember) {
-    // It goes to the end of the list, so that a server whose etcd cannot start blocks no other one.
+    // Move this server to the end of the list, so that it blocks no other if its etcd cannot start.
     const others = roster.servers.filter((server) => server !== own);
     await admin.roster.writeServers(roster, [...others, { ...own, isReady: true, lostMember }]);
     return false;
@@ -53,7 +53,7 @@ export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Prom
   return member !== undefined && lostMember === null;
 }
 
-/** A new member gets the largest quota, because one that is too small stops the writes of all. */
+/** A new member gets the largest quota, because one full member stops all writes to etcd. */
 function quotaOf({ health }: Roster): { quotaBytes?: number } {
   const quotas = [...health.values()].flatMap(({ member }) => member?.quotaBytes ?? []);
   return quotas.length === 0 ? {} : { quotaBytes: Math.max(...quotas) };

@@ -5,9 +5,9 @@ export const maxVoters = 5;
 
 export interface SeenMember extends RaftMember {
   readonly answers: boolean;
-  /** Its machine shuts down, or has the permission to reboot or to maintain the member. */
+  /** The member's machine is shutting down, or has permission to reboot or to maintain etcd. */
   readonly goesDown?: boolean;
-  /** It was added long ago and has never started. */
+  /** The member was added long ago and has never started. */
   readonly isOverdue: boolean;
 }
 
@@ -43,7 +43,7 @@ export function planMembers(roster: Wishes, members: readonly SeenMember[]): Mem
   const voters = members.filter(({ isLearner }) => !isLearner);
   const learner = members.find(({ isLearner }) => isLearner);
   const unwanted = members.filter((member) => isUnwanted(member, roster));
-  // Without a learner or a silent voter, the majority is no harder to reach than with it.
+  // Removing a learner or an unresponsive voter never makes the quorum harder to reach.
   const harmless = unwanted.find((each) => each.isLearner || (!each.answers && voters.length > 1));
   if (harmless !== undefined) return change('remove', harmless);
 
@@ -61,10 +61,11 @@ export function planMembers(roster: Wishes, members: readonly SeenMember[]): Mem
 }
 
 /**
- * Makes the servers without a member say again that they are ready; a leader begins with this. Data
- * that was restored by hand calls servers ready that are off, or do not trust it. A learner for one
- * of them would never start, and keep the others waiting.
- * @returns its argument if there are none
+ * Clears `isReady` of servers without an etcd member, so that they have to confirm it again. A
+ * leader begins with this, because data that was restored by hand may list servers as ready that
+ * are off or distrust it. A learner for such a server would never start, and would block the
+ * others.
+ * @returns the same array if nothing changes
  */
 export function withoutOldReadiness(
   servers: readonly Server[],
@@ -82,7 +83,7 @@ function isReliable({ answers, goesDown = false }: SeenMember): boolean {
   return answers && !goesDown;
 }
 
-/** A voter is unwanted only on request. */
+/** Whether the member has to be removed. A voter is removed only on request. */
 function isUnwanted(member: SeenMember, { servers, departures }: Wishes): boolean {
   const server = servers.find((each) => memberOf(each, [member]) !== undefined);
   if (server === undefined) return member.isLearner;
@@ -90,7 +91,7 @@ function isUnwanted(member: SeenMember, { servers, departures }: Wishes): boolea
   return isAsked || (member.isLearner && member.isOverdue);
 }
 
-/** Brings the list of servers in line with the members. */
+/** Returns the list of servers, updated to match etcd's current members. */
 function currentServers(roster: Wishes, members: readonly SeenMember[]): Server[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const staying = voters.filter((member) => !isUnwanted(member, roster));

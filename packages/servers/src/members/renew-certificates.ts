@@ -22,7 +22,7 @@ interface Renewal {
 type Use = 'etcd' | 'api';
 
 /**
- * Renews the certificates of this machine if they end within half a year, or are not valid yet.
+ * Renews this machine's certificates if they expire within half a year or are not valid yet.
  * @returns whether there are new certificates
  */
 export async function renewIfDue(renewal: Renewal): Promise<boolean> {
@@ -40,7 +40,7 @@ export async function renewIfDue(renewal: Renewal): Promise<boolean> {
   return true;
 }
 
-/** Asks one server after the other, because the clock of one may be wrong. */
+/** Asks one server after the other for new certificates, because a server's clock may be wrong. */
 async function askServers({ state, servers, now }: Renewal, due: readonly Use[]): Promise<void> {
   const tls = await readApiTls(tlsPaths(state, 'api'));
   const former = { api: tls.cert, etcd: await readFile(tlsPaths(state, 'etcd').cert, 'utf8') };
@@ -63,9 +63,9 @@ async function askServers({ state, servers, now }: Renewal, due: readonly Use[])
 }
 
 /**
- * Makes the certificates of a server begin now. It needs no other machine, because all servers may
- * be locked out. Their end stays, so this does no harm if it is the present clock that is wrong.
- * @returns false: the key of an authority cannot be had here, or would not help
+ * Re-signs a server's certificates so that they are valid from now on. This needs no other machine,
+ * because all servers may be locked out. The expiry stays, so a wrong current clock does no harm.
+ * @returns false if the CA's key is not available here, or if the CA is not valid yet either
  */
 async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolean> {
   const { state, now } = renewal;
@@ -88,15 +88,14 @@ async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<Auth
   return etcd.hasData() ? findAuthority(etcd.database, ca) : null;
 }
 
-/** A private key as it stands in a JSON text. Those of the authorities have 250 characters. */
+/** Matches a PEM private key inside a JSON string. The keys of the CAs have 250 characters. */
 const keyInJson = /-----BEGIN PRIVATE KEY-----[\w+/=\\]{1,400}-----END PRIVATE KEY-----/g;
 const overlap = 500;
 
 /**
- * Finds the private key of an authority in etcd's database file, for a server that etcd does not let
- * in. It relies only on etcd storing values as they are, so etcd may be running.
- * @param cert - the authority's certificate
- * @returns null if the file does not have the key
+ * Searches etcd's database file for the private key of the CA with this certificate, for a server
+ * that etcd rejects. It relies only on etcd storing values verbatim, so etcd may be running.
+ * @returns null if the file does not contain the key
  */
 async function findAuthority(database: string, cert: string): Promise<Authority | null> {
   const fingerprint = fingerprintOf(cert);
@@ -111,7 +110,7 @@ async function findAuthority(database: string, cert: string): Promise<Authority 
   return null;
 }
 
-/** A unit file may contain anything that looks like a key. */
+/** Returns null for an invalid key, as a stored unit file may contain text that looks like one. */
 function fingerprintOrNull(key: string): string | null {
   try {
     return fingerprintOf(key);

@@ -11,19 +11,19 @@ import { WorkerRoles } from './worker-roles.ts';
 
 interface RosterLoopOptions extends MemberChangesOptions {
   readonly state: string;
-  /** Is called whenever etcd does not let this machine read, or it is being taken out. */
+  /** Is called whenever etcd denies this machine access, or the machine is being removed. */
   readonly onDenied: () => void;
-  /** Is called with the addresses that this machine has to use. */
+  /** Is called with the addresses of the etcd servers that this machine has to use. */
   readonly onServers: (addresses: readonly string[]) => Promise<void>;
 }
 
-/** No watch reports changes of etcd's members, so unfinished work is looked at by the clock. */
+/** Poll intervals. etcd has no watch for changes of its members, so unfinished work is polled. */
 const pauseMs = { busy: 250, stuck: 3000, idle: 30_000 };
 const busyPasses = 120;
 
 /**
- * Follows the list of servers. Every machine learns from it where etcd is, a server whether to start
- * its own etcd, and the leader whom to add or take out.
+ * Watches the roster, which is the list of servers in etcd. From it every machine learns etcd's
+ * endpoints, a server whether to start its own etcd, and the leader which members to add or remove.
  */
 export class RosterLoop {
   readonly #options: RosterLoopOptions;
@@ -51,7 +51,7 @@ export class RosterLoop {
     });
   }
 
-  /** The ids of the servers that are not being taken out. null: the list has not been read yet. */
+  /** The ids of the servers that are not being removed. Null until the list has been read. */
   get servers(): readonly string[] | null {
     return this.#servers;
   }
@@ -74,7 +74,7 @@ export class RosterLoop {
     if (signal.aborted) return;
     this.#watch?.close();
     this.#watch = admin.roster.watch(roster.revision, () => this.kick());
-    // The list may have come from a restored store, which no other part has noticed yet.
+    // Verify the store's identity first: the list may come from a restore that nobody has noticed.
     const mayAct = membership.role === 'server' || roster.modRevision !== this.#followedRevision;
     if (mayAct && registry.revision() !== null) await registry.identity.verify();
     const isTrusted = registry.revision() !== null;
@@ -115,7 +115,7 @@ export class RosterLoop {
     const isMember = !isManaged || (await tendOwnMember(own, roster));
     if (!isLeading()) return isMember;
     const areMembersRight = !isManaged || (await this.#changes.step(roster, signal));
-    // A step can take so long that another leader has served these departures.
+    // A step can take so long that another leader has processed these departures meanwhile.
     if (!isLeading()) return false;
     await serveDepartures({ ...this.#options, isManaged, signal }, roster);
     if (isManaged) await this.#workerRoles.update();

@@ -3,8 +3,8 @@ import type { Server } from '@muster/registry';
 import { maxVoters } from './plan-members.ts';
 
 /**
- * Returns the servers with one that joins. It takes the place of an absent one at its address.
- * @throws {ConflictError}
+ * Adds a joining server to the list. It replaces an absent server with the same address.
+ * @throws {ConflictError} if the address is in use, the list is full, or the server has another one
  */
 export function seatServer(
   servers: readonly Server[],

@@ -8,12 +8,12 @@ interface Parts {
 }
 
 /**
- * Gives workers the keys that an older server did not grant when they joined; it runs on the leader.
- * A machine is looked at again only when its presence changes, as it does after another join.
+ * Runs on the leader, and grants workers the etcd permissions that an older version omitted when
+ * they joined. A machine is checked again only when its presence changes, as after another join.
  */
 export class WorkerRoles {
   readonly #parts: Parts;
-  /** machine → the mod revision of its presence when its role was complete */
+  /** Maps a machine to the mod revision that its presence had when its permissions were checked. */
   readonly #checked = new Map<string, Revision>();
 
   constructor(parts: Parts) {

@@ -9,15 +9,15 @@ interface RestoredStore {
 }
 
 /**
- * Writes `known-store.json`, by which this machine's musterd trusts the store of this restore and no
- * other. musterd must not run with this state directory. It can be repeated.
+ * Writes `known-store.json`, so that this machine's musterd trusts the store of this restore and no
+ * other. musterd must not be running with this state directory. The call is idempotent.
  */
 export async function acceptRestoredStore(state: string, store: RestoredStore): Promise<void> {
   const file = new StoreIdentityFile(state);
   await file.save(identityAfter(await file.load().catch(() => null), store));
 }
 
-/** Returns what a machine knows of its store when it has accepted a restored one. Pure. */
+/** Returns the content of `known-store.json` after a machine has accepted a restored store. */
 export function identityAfter(
   before: StoreIdentityRecord | null,
   { clusterId, restore: { id, firstRevision } }: RestoredStore,

@@ -15,7 +15,7 @@ export class Admission {
     this.#refusal = refusal;
   }
 
-  /** The reason for the refusal, as a sentence for people; null if the machine is not refused. */
+  /** The message that explains the refusal, or null if the machine is not refused. */
   get refusal(): string | null {
     return this.#refusal;
   }

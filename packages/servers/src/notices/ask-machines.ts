@@ -13,7 +13,7 @@ import { anyMachineName, serverUrl } from '@muster/trust';
 import type { OpenNotice } from './notice-files.ts';
 import { openNotice } from './signed-notice.ts';
 
-/** The machine at an address, as its certificate says. The certificate may be revoked. */
+/** The responding machine, according to its certificate, which may have been revoked. */
 interface Callee {
   readonly machine: string;
   readonly role: MachineRole;
@@ -21,26 +21,25 @@ interface Callee {
 }
 
 export interface MachineAnswer extends Omit<StoreReport, 'notice'>, Callee {
-  /** null also if its signature is wrong. */
+  /** The machine's restore notice. Null if it has none, or if the signature is invalid. */
   readonly notice: OpenNotice | null;
 }
 
 export interface CallOptions {
   /** A server's certificate and key, and the API's CA, as PEM. */
   readonly tls: TlsMaterial;
-  /** The time for one machine. */
+  /** The timeout of the request to one machine. */
   readonly limitMs: number;
   readonly signal?: AbortSignal;
-  /** Default: the port of all members. */
+  /** The API port. It defaults to the one that all machines of a cluster use. */
   readonly port?: number;
 }
 
-/** So many connections are open at a time. */
 export const maxCalls = 128;
 
 /**
- * Asks machines what they know of their store. Never rejects.
- * @returns the answer for each address; null if there was none, also from an older musterd
+ * Asks machines for the state of the etcd store that they use. Never rejects.
+ * @returns the report by address, or null if a machine does not respond or its musterd is too old
  */
 export async function askMachines(
   options: CallOptions & { readonly addresses: readonly string[] },
@@ -54,7 +53,7 @@ export async function askMachines(
   return answers;
 }
 
-/** Begins the calls in the order of the addresses. */
+/** Calls `call` for each address in order, at most `maxConcurrentCalls` at a time. */
 export function forEachAddress(
   addresses: readonly string[],
   call: (address: string) => Promise<void>,
@@ -62,7 +61,10 @@ export function forEachAddress(
   return forEachLimited(addresses, maxCalls, call);
 }
 
-/** `older`: a musterd of this cluster has no such route, or waits for etcd before it says so. */
+/**
+ * Asks one machine for the state of its store. Returns null if it does not respond, and `older` if
+ * its musterd lacks the endpoint, or times out after the handshake because it waits for etcd.
+ */
 export async function askMachine(
   address: string,
   options: CallOptions,
@@ -84,7 +86,7 @@ export async function askMachine(
   }
 }
 
-/** Returns null if the machine has not answered, or has refused the request. */
+/** Sends a restore notice. Returns null if the machine does not respond or rejects the request. */
 export async function sendNotice(
   address: string,
   notice: SignedNotice,
@@ -106,7 +108,7 @@ function callSignal({ limitMs, signal }: CallOptions): ReturnType<typeof linkSig
   return linkSignals([AbortSignal.timeout(limitMs), signal]);
 }
 
-/** Addresses change, so any machine of the cluster may answer. Only machines have this name. */
+/** Accepts the certificate of any machine of the cluster (not of a user), as addresses change. */
 function clientFor(
   address: string,
   { tls, port }: CallOptions,

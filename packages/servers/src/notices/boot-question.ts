@@ -11,10 +11,11 @@ import { longOutageMs } from './store-watch.ts';
 const limitMs = 2000;
 
 /**
- * Asks machines whether the cluster was restored without this server, for at most 2 s. Never rejects.
- * @param addresses - only the first ones are asked if there are very many
- * @param own - the restore that has made this server's store
- * @returns the notice that the server has to judge as one without a store; null: there is none
+ * Asks machines for at most 2 s whether the cluster was restored without this server. Never
+ * rejects.
+ * @param addresses - only the first `maxConcurrentCalls` are asked
+ * @param own - the restore that created this server's store
+ * @returns the notice of such a restore, which the server has to treat as if its store were lost
  */
 export async function askForNotice(
   addresses: readonly string[],
@@ -34,10 +35,10 @@ export async function askForNotice(
 }
 
 /**
- * Picks the notice of the latest restore, if that is later than the own one. Pure.
+ * Picks the notice of the latest restore, if that is later than `own`, this server's restore.
  *
- * If another server works with the own store, the cluster has lived on, and this server belongs to
- * it. A server says so only after its own question, so an old majority cannot vouch for itself.
+ * If another server works with this server's store, the cluster has lived on, and no notice counts.
+ * A server reports that only after its own check, so an old majority cannot vouch for itself.
  */
 export function noticeAmong(
   answers: readonly MachineAnswer[],
@@ -45,7 +46,7 @@ export function noticeAmong(
 ): OpenNotice | null {
   if (answers.some((answer) => servesStore(answer, own))) return null;
   const rank = ({ restore }: OpenNotice): number => restore?.firstRevision ?? 0;
-  // A restore is given up when its own server has joined this store instead.
+  // A restore was abandoned if the server that made it has since joined this server's store.
   const isGivenUp = ({ restore }: OpenNotice): boolean =>
     answers.some(
       (each) =>
@@ -64,7 +65,7 @@ function servesStore(answer: MachineAnswer, own: RestoreMark | null): boolean {
   return answer.role === 'server' && answer.isStoreWorking && isSameStore(answer.restore, own);
 }
 
-/** When a server's store last worked, so that a mere restart of musterd asks nobody. */
+/** Records when this server last reached its store, so that a restart of musterd skips the poll. */
 export class LastContactFile {
   readonly #file: StateFile<{ readonly bootId: string; readonly at: number }>;
   readonly #bootId: string;
@@ -86,7 +87,7 @@ export class LastContactFile {
     return last?.bootId === this.#bootId && Math.abs(now - last.at) < longOutageMs;
   }
 
-  /** Never rejects: without the file, the next musterd asks. */
+  /** Never rejects. Without the file, the next musterd merely polls the machines again. */
   save(now: number): Promise<void> {
     return this.#file.save({ bootId: this.#bootId, at: now }).catch(() => undefined);
   }

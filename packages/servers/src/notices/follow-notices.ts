@@ -23,31 +23,31 @@ interface FollowOptions {
   readonly onStepDown: () => void;
 }
 
-/** Carries out what `judgeNotice` decides, for one notice at a time. */
+/** Applies restore notices one at a time: it follows the restored store, steps down or updates. */
 export class NoticeFollower {
   readonly #options: FollowOptions;
   readonly #mutex = new Mutex();
   #isLoaded = false;
   #own: OpenNotice | null = null;
   #steppedDownFor: OpenNotice | null = null;
-  /** What the next musterd will know. null: this one goes on. */
+  /** The store identity that was saved for the next musterd. Null unless a restart is pending. */
   #handedOver: StoreIdentityRecord | null = null;
 
   constructor(options: FollowOptions) {
     this.#options = options;
   }
 
-  /** Says why this server takes no part in any cluster. null: it does, or `facts` has not run yet. */
+  /** The message of a server that has stepped down. Null otherwise, and until `facts` has run. */
   get refusal(): string | null {
     return this.#steppedDownFor && steppedDownProblem(this.#steppedDownFor);
   }
 
-  /** Returns what this machine knows, apart from the state of its store. */
+  /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
   async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: OpenNotice | null }> {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
       const [own, mark] = [await ownNoticeFile(state).load(), await stepDownFile(state).load()];
-      // A parallel call may have loaded them first, and a notice have come since.
+      // A concurrent call may have loaded the files first, and a newer notice may have come since.
       this.#own ??= own;
       this.#steppedDownFor ??= mark;
       this.#isLoaded = true;
@@ -63,12 +63,12 @@ export class NoticeFollower {
       restore,
       revision: known === null ? 0 : actedOnOf(known),
       notice: this.#steppedDownFor ?? (isCurrent ? own : null),
-      // An operator has made this machine trust another store since.
+      // A stored notice about another store means that an operator has switched stores since.
       left: isCurrent ? null : (own?.restore ?? null),
     };
   }
 
-  /** @param store - is asked when it is the turn of this notice */
+  /** Queues a notice. `store` is called only when it is processed, so its result is current. */
   take(notice: OpenNotice, store: () => StoreState): Promise<NoticeOutcome> {
     return this.#mutex.run(() => this.#take(notice, store));
   }
@@ -83,7 +83,7 @@ export class NoticeFollower {
     return outcome;
   }
 
-  /** If the process dies between these steps, the next notice completes them. */
+  /** Switches to the restored store. If the process dies midway, the next notice completes that. */
   async #follow(notice: OpenNotice): Promise<void> {
     const { state, knownStore, known, log, restart } = this.#options;
     const { cluster: clusterId, restore, servers } = notice;
@@ -104,7 +104,7 @@ export class NoticeFollower {
     await ownNoticeFile(state).save(notice).finally(restart);
   }
 
-  /** A full disk does not keep the server from stepping down, at least until musterd ends. */
+  /** Steps down even if the disk is full, although it then lasts only until musterd exits. */
   async #stepDown(notice: OpenNotice): Promise<void> {
     const { state, onStepDown } = this.#options;
     const before = this.#steppedDownFor;

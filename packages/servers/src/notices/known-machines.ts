@@ -11,8 +11,8 @@ export interface MachineAddress {
 }
 
 /**
- * Returns the last known address of each machine with a valid certificate, servers first. Pure.
- * @param present - only the presence of a worker has its address
+ * Returns the last known address of each machine with a valid certificate, servers first.
+ * @param present - the presence records, which are the only source of a worker's address
  */
 export function addressesOf(
   holders: Iterable<Holder>,
@@ -33,7 +33,7 @@ export function addressesOf(
     .filter(({ address }) => isIP(address) !== 0);
 }
 
-/** The machines that a server last knew, in `machines.json`. It asks them when it has no store. */
+/** The file `machines.json`, which lists the machines that a server polls when etcd is down. */
 export class KnownMachines {
   readonly #file: StateFile<{ readonly machines: readonly MachineAddress[] }>;
   #machines: readonly MachineAddress[] | null = null;

@@ -38,7 +38,7 @@ export interface NoticesOptions {
   readonly restart: () => void;
 }
 
-/** What the parts of musterd that start later do for notices. */
+/** Callbacks into the components of musterd that start after this one. */
 interface MemberHooks {
   readonly useServers: (servers: readonly string[]) => Promise<void>;
   readonly isLeading: () => boolean;
@@ -47,13 +47,15 @@ interface MemberHooks {
 
 const tickMs = 2000;
 const roundMs = 10_000;
-/** Answers that are this fresh are not asked for again when etcd comes back. */
+/** The machines are not polled again when etcd comes back if their responses are this recent. */
 const answersLastMs = 3000;
 const statusLimitMs = 1000;
 
 /**
- * Connects this machine's part in notices: it answers and follows them, and on a server it asks for
- * them and sends them. With an operator's own etcd there are none, and it only reports.
+ * Handles restore notices, the signed messages that tell machines of a restored cluster or of new
+ * servers. Every machine receives and follows them, and a server also polls for them and sends
+ * them. With an operator's own etcd there are no notices, and this class only reports the store's
+ * state.
  */
 export class MachineNotices implements LocalStore {
   readonly #options: NoticesOptions;
@@ -94,18 +96,18 @@ export class MachineNotices implements LocalStore {
       .then((isRecent) => (isRecent ? this.#watch.asked() : undefined));
   }
 
-  /** Says why this server takes no part in any cluster. null: it does. */
+  /** The message of a server that has stepped down for a restore, or else null. */
   get refusal(): string | null {
     return this.#follower.refusal;
   }
 
-  /** Has to end before any unit may be started. */
+  /** Checks whether the cluster was restored without this server. No unit may start before that. */
   async begin(): Promise<void> {
     if (this.#isServer) await this.#askIfDue();
     this.#refuse();
   }
 
-  /** See `StoreIdentityOptions.objection`. */
+  /** Returns why this server must not trust its store, or null if no restore has replaced it. */
   async objection(): Promise<string | null> {
     if (!this.#isServer) return null;
     await this.#askIfDue();
@@ -124,7 +126,7 @@ export class MachineNotices implements LocalStore {
     const repeat = (pass: (signal: AbortSignal) => Promise<void>): ReconcileLoop =>
       new ReconcileLoop({ clock, pass, resyncMs: tickMs, maxBackoffMs: tickMs, onFailure });
     const ticks = repeat(() => this.#tick());
-    // The end of a hold has to be noted before the agent acts for long.
+    // Tick on each change, so that the end of a hold is recorded before the agent acts for long.
     registry.agent.onChange(() => ticks.kick());
     const rounds = this.#serverRounds(hooks);
     this.#rounds = this.#isServer ? repeat((s) => this.#round(rounds, s)) : null;
@@ -132,7 +134,7 @@ export class MachineNotices implements LocalStore {
     return this.#loops;
   }
 
-  /** Makes a server begin its next round now. */
+  /** Makes a server begin its next round of sending notices now. */
   kick(): void {
     this.#nextRoundAt = 0;
     this.#rounds?.kick();
@@ -168,7 +170,7 @@ export class MachineNotices implements LocalStore {
     return outcome;
   }
 
-  /** A restore may give a machine a certificate again that was revoked after the backup. */
+  /** While etcd is down, a newer certificate passes: a restore may have undone the revocation. */
   isRevoked({ name, generation, expiresAt }: Parameters<LocalStore['isRevoked']>[0]): boolean {
     const isLater = expiresAt > (this.#holders?.holders().get(name)?.expiresAt ?? Infinity);
     const isStale = this.#storeState() !== 'works';
@@ -187,7 +189,7 @@ export class MachineNotices implements LocalStore {
     const { registry } = this.#options;
     this.#watch.tick();
     if (this.refusal !== null) return this.#stopEtcd();
-    // A registered machine gets answers anyway, and a read that fails would count as an outage.
+    // A registered machine hears from etcd anyway, and a failed probe would count as an outage.
     const isQuiet = registry.agent.session() === null;
     const isHeld = (await registry.identity.known())?.actedOn !== undefined;
     const isDue = this.#watch.state() === 'works' && (isHeld || this.#storeState() === 'unsure');
@@ -267,10 +269,10 @@ export class MachineNotices implements LocalStore {
     if (reason === null) return;
     this.#hooks?.forbidOfflineStart(reason);
     if (admission.refusal === reason) return;
-    // This also makes it give up the lead.
+    // The refusal also makes this musterd give up its leadership.
     admission.refuse(reason);
     log.error({}, reason);
-    // The check meets the objection, after which the agent does nothing.
+    // The verification calls `objection` and fails, after which the agent does nothing.
     registry.identity.verify().catch(() => undefined);
     for (const loop of this.#loops) loop.kick();
   }

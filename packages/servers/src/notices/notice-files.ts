@@ -4,10 +4,9 @@ import type { Notice, SignedNotice } from '@muster/core/recovery';
 import { isRecord, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
 import { openNotice } from './signed-notice.ts';
 
-/** A notice whose signature is right. */
+/** A restore notice whose signature has been verified. */
 export type OpenNotice = Notice & { readonly signed: SignedNotice };
 
-/** Keeps one notice on disk. */
 class NoticeFile {
   readonly #file: StateFile<SignedNotice>;
   readonly #state: string;
@@ -17,7 +16,7 @@ class NoticeFile {
     this.#file = new StateFile(join(state, name), parseSigned);
   }
 
-  /** Returns null if there is none, or if it is damaged or of another cluster. */
+  /** Returns null if the file is missing or damaged, or if its notice is from another cluster. */
   async load(): Promise<OpenNotice | null> {
     const signed = await this.#file.load().catch((error: unknown) => {
       if (error instanceof StateFileDamagedError) return null;
@@ -36,18 +35,18 @@ class NoticeFile {
   }
 }
 
-/** The newest notice about the store that this machine trusts, which it hands on. */
+/** The file with the newest notice about the trusted store, which this machine passes on. */
 export function ownNoticeFile(state: string): NoticeFile {
   return new NoticeFile(state, 'notice.json');
 }
 
 /**
- * The notice for which this server has stepped down. While the file exists, muster-etcd.service does
- * not start, and musterd uses no store.
+ * The file with the notice that made this server step down. While it exists, muster-etcd.service
+ * does not start, and musterd uses no store.
  *
- * It is among the files of etcd, so `LocalEtcd.setAside` ends this state together with the old data.
- * `join` has to call `acceptRestoredStore` too, or the server steps down again. If the server returns
- * to its own store instead, `join` only removes the file.
+ * It is among the files of etcd, so `LocalEtcd.setAside` ends this state together with the old
+ * data. `join` has to call `acceptRestoredStore` too, or the server steps down again. If the server
+ * returns to its own store instead, `join` only removes the file.
  */
 export function stepDownFile(state: string): NoticeFile {
   return new NoticeFile(state, 'etcd/stepped-down.json');

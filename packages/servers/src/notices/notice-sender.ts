@@ -7,12 +7,12 @@ import type { MachineAnswer } from './ask-machines.ts';
 import { saysTheSame } from './follow-notices.ts';
 import type { OpenNotice } from './notice-files.ts';
 
-/** One round of calls. */
+/** The input of one round, in which a server polls other machines and sends them the notice. */
 interface Round {
   readonly notice: OpenNotice;
-  /** The machines that are not back. null: this server does not lead, so it only looks. */
+  /** The addresses of absent machines. Null on a follower, which polls but sends no notices. */
   readonly absent: readonly string[] | null;
-  /** The addresses of the machines that are back, and of this one. */
+  /** The addresses that need no poll: this machine's, and those of machines that have returned. */
   readonly back: ReadonlySet<string>;
   readonly holders: ReadonlyMap<string, Holder>;
 }
@@ -25,34 +25,34 @@ interface NoticeCalls {
 interface Target {
   askedAt: number;
   isSilent: boolean;
-  /** It works with this store without being present, as a machine without an agent does. */
+  /** The machine uses this store although it has no presence, as one without an agent does. */
   isSettled: boolean;
   stray: (Stray & { readonly seenAt: number }) | null;
 }
 
 const settledMs = 300_000;
-/** One lost call must not end a cause, because `accept` would get through meanwhile. */
+/** A finding outlasts one failed poll, because `accept` would otherwise succeed meanwhile. */
 const strayLastsMs = 25_000;
-/** An address that others have named is asked for this long after the last sign of life. */
+/** How long an address that other machines have reported is polled after its last sign of life. */
 const hintLastsMs = 3_600_000;
 const maxHints = 4096;
 const maxStrays = 20;
 
 /**
- * Sends the notice to the machines that are not back, and finds those that cannot follow it. A
- * finding is always a machine's own answer, so a notice that is sent again raises none.
+ * Sends the restore notice to absent machines, and finds strays: machines that cannot follow it. A
+ * stray is always detected from the machine's own response, so a replayed notice creates none.
  */
 export class NoticeSender {
   readonly #clock: Clock;
   readonly #targets = new Map<string, Target>();
-  /** When each address was last named by another machine, or has answered. */
+  /** When each hinted address last responded or was last reported by another machine. */
   readonly #hints = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Adds addresses that may have another cluster, or a machine that is newer than the backup. */
+  /** Adds addresses to poll, of a second cluster or of new machines. True if any was unknown. */
   hint(addresses: readonly string[]): boolean {
     const before = this.#hints.size;
     for (const address of addresses) {
@@ -66,7 +66,7 @@ export class NoticeSender {
     return this.#hints.size > 0;
   }
 
-  /** `two-clusters` comes first. */
+  /** Returns the machines recently found unable to follow the restore, `two-clusters` first. */
   strays(): Stray[] {
     const since = this.#clock.monotonic() - strayLastsMs;
     const rank = ({ reason }: Stray): number => (reason === 'two-clusters' ? 0 : 1);
@@ -100,7 +100,7 @@ export class NoticeSender {
     return isUrgent;
   }
 
-  /** Silent addresses take turns, so that a round costs the same however many there are. */
+  /** Picks the addresses to poll. Unresponsive ones go round-robin, which bounds a round's cost. */
   #due({ absent, back }: Round): string[] {
     const now = this.#clock.monotonic();
     for (const [address, at] of this.#hints) {
@@ -121,16 +121,16 @@ export class NoticeSender {
   }
 }
 
-/** Says why a machine that answers is no part of this store and will not become one. Pure. */
+/** Returns why a responding machine does not use this store and cannot follow it, or null. */
 function strayReason(
   answer: MachineAnswer,
   { notice, holders }: { readonly notice: Notice; readonly holders: Round['holders'] },
 ): Stray['reason'] | null {
   const holder = holders.get(answer.machine) ?? null;
   const isOut = isRevoked(holder, answer.generation);
-  // An old server that was forgotten may still run units. A revoked worker has no say.
+  // Ignore a revoked worker. A revoked server still matters, because it may run units.
   if (isOut && answer.role === 'worker') return null;
-  // A machine names no servers only to a caller that its store has revoked, so that is another store.
+  // A machine hides its servers only from a revoked caller, so it must be using another store.
   if (answer.cluster === null && answer.servers.length === 0) return 'two-clusters';
   if (answer.cluster !== notice.cluster) return null;
   if (!isSameStore(answer.restore, notice.restore)) {
@@ -144,14 +144,14 @@ function strayReason(
 
 function hintsIn(answer: MachineAnswer, { holders, back }: Round): string[] {
   if (isRevoked(holders.get(answer.machine) ?? null, answer.generation)) return [];
-  // A machine that was out at the time of the backup may have joined again since.
+  // A machine that was revoked or unknown at the time of the backup may have joined since.
   const isOut = (id: string): boolean => !holders.has(id) || holders.get(id)?.revoked !== undefined;
   const newer = answer.machines.filter(({ id }) => isOut(id)).map(({ address }) => address);
   const servers = [...answer.servers, ...(answer.notice?.servers ?? [])];
   return [...servers, ...newer].filter((address) => !back.has(address));
 }
 
-/** A machine that has the notice, but other servers, got it too early or was interrupted. */
+/** Whether the machine has applied the notice. If it has other servers, it needs it once more. */
 function hasNotice(answer: MachineAnswer, notice: OpenNotice): boolean {
   const { notice: own, role, restore, servers } = answer;
   if (own === null || !saysTheSame(own, notice)) return false;

@@ -21,18 +21,18 @@ interface RoundOptions {
   readonly machines: KnownMachines;
   readonly sender: NoticeSender;
   readonly isLeading: () => boolean;
-  /** Keeps this server's own notice, so that it can hand it on. */
+  /** Stores the notice on this server, so that it can pass it on to other machines. */
   readonly keep: (notice: OpenNotice) => Promise<unknown>;
   readonly report: (strays: readonly Stray[]) => void;
 }
 
 /** An older musterd without etcd needs 3 s to refuse a call. */
 const callLimitMs = 4000;
-/** So often a server that does not lead looks whether workers have other addresses. */
+/** How often a follower reads the presence records to learn the workers' current addresses. */
 const readMachinesEveryMs = 300_000;
 const joinLastsMs = 60_000;
 
-/** What a server does about notices every 10 s while its store works. */
+/** Every 10 s while etcd works, a server saves the machines' addresses and sends its notice. */
 export class ServerRounds {
   readonly #options: RoundOptions;
   #readAt = Number.NEGATIVE_INFINITY;
@@ -52,7 +52,7 @@ export class ServerRounds {
     const present = await this.#present(isLeading, this.#awaitsAddress(view, before));
     const known = addressesOf(view.holders().values(), present, before);
     const isJoining = this.#awaitsAddress(view, known);
-    // A full disk must not hold up the notices. The next round tries again.
+    // A full disk must not block the notices. The next round tries to save the addresses again.
     await machines.save(known).catch(() => undefined);
     const hasNews = restore !== null || isAnnounced;
     if (!hasNews && !sender.hasHints) {
@@ -80,7 +80,7 @@ export class ServerRounds {
     return isUrgent || isJoining;
   }
 
-  /** Whether a worker has just joined, and will soon say where it is. */
+  /** Whether a worker has just joined and has not yet published its address. */
   #awaitsAddress(view: HolderView, known: readonly MachineAddress[]): boolean {
     const ids = new Set(known.map(({ id }) => id));
     const now = this.#options.clock.now();
@@ -93,7 +93,7 @@ export class ServerRounds {
     );
   }
 
-  /** The leader has all machines in memory. Other servers read them seldom. */
+  /** Returns the present machines. A follower reads them rarely, and otherwise returns none. */
   async #present(isLeading: boolean, isDue: boolean): Promise<readonly Machine[]> {
     const { registry, admin, clock } = this.#options;
     if (isLeading) return [...(await registry.units.cluster()).snapshot().machines.values()];
@@ -104,7 +104,7 @@ export class ServerRounds {
   }
 }
 
-/** Signs a notice with the present servers. Its grounds have to be read before, so that their revision is never too high. */
+/** Signs a notice with the current servers. Read `revision` first, so that it is not too high. */
 export async function makeNotice(
   { registry, admin, clock }: Pick<RoundOptions, 'registry' | 'admin' | 'clock'>,
   { restore, revision }: { readonly restore: Restore | null; readonly revision: number },
@@ -130,7 +130,7 @@ export async function makeNotice(
   return { ...notice, signed: signNotice(notice, authorities.api.key) };
 }
 
-/** A server that was forgotten may still boot and lead. A forgotten worker can do no such harm. */
+/** Lists the machines from before the restore, also forgotten servers, which may boot and lead. */
 function oldMachines(restore: Restore | null, view: HolderView): MachineAddress[] {
   return (restore?.machines ?? []).flatMap(({ id, role, address }) => {
     const isForgotten = view.holders().get(id)?.revoked !== undefined;

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { parseRecord } from '@muster/core';
 import type { Notice, SignedNotice } from '@muster/core/recovery';
 
-/** The CA signs nothing else but certificates, which are DER and never begin with this text. */
+/** Separates notices from certificates, the only other data that the CA signs, which are DER. */
 const prefix = 'muster notice 1\n';
 
 /** @param key - the private key of the API's CA, as PEM */

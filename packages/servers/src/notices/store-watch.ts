@@ -1,20 +1,20 @@
 import type { Clock } from '@muster/core';
 import type { StoreState } from '@muster/core/recovery';
 
-/** A machine that is registered gets an answer at least every 2 s. */
+/** The store counts as working for this long after a response. They normally come every 2 s. */
 export const worksForMs = 5000;
-/** An election, a restart of etcd or a defragmentation is over before this. */
+/** Only a longer silence makes the store count as lost. Elections and maintenance are shorter. */
 const hiccupMs = 15_000;
-/** After this time without its store, a server asks whether the cluster was restored meanwhile. */
+/** After an outage of this length, a server checks whether the cluster was restored meanwhile. */
 export const longOutageMs = 60_000;
 /** After a longer gap between two ticks, the process was stopped or the machine suspended. */
 const longestGapMs = 10_000;
 
-/** Times the answers of the trusted store. `tick` has to be called every few seconds. */
+/** Tracks when the trusted store last responded. `tick` has to be called every few seconds. */
 export class StoreWatch {
   readonly #clock: Clock;
   #answeredAt: number;
-  /** Only the silence that this process has witnessed makes the store count as lost. */
+  /** When this process started or resumed. Silence before that does not count as an outage. */
   #awakeSince: number;
   #tickedAt: number;
   #hasAnswered = false;
@@ -44,7 +44,10 @@ export class StoreWatch {
     return now - Math.max(this.#answeredAt, this.#awakeSince) < hiccupMs ? 'unsure' : 'lost';
   }
 
-  /** True at first and after a long outage, until `asked` is called while the store answers. */
+  /**
+   * Whether to poll for a restore: at first and after a long outage, until `asked` is called while
+   * the store responds.
+   */
   mustAsk(): boolean {
     return this.#isAbsenceLong || this.#clock.monotonic() - this.#answeredAt >= longOutageMs;
   }

@@ -11,7 +11,7 @@ import type { Setup } from '../setup/setup.ts';
 type Seat = Pick<Server, 'machine' | 'hostname' | 'address'>;
 type MoveSetup = Pick<Setup, 'step'> & { readonly facts: Pick<Setup['facts'], 'id' | 'hostname'> };
 
-/** Finds the member of a server, also while its address is half changed. */
+/** Finds a server's etcd member by name or by address, so it works during a change of address. */
 export function memberOfMachine(
   machine: string,
   { servers }: Pick<Roster, 'servers'>,
@@ -22,7 +22,7 @@ export function memberOfMachine(
 }
 
 /**
- * Returns the servers with one of them at a new address.
+ * Returns the list of servers with the new address of one of them.
  * @throws {SetupError} if another server has that address
  */
 export function withAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
@@ -39,9 +39,9 @@ export function withAddress(servers: readonly Server[], seat: Seat): readonly Se
 }
 
 /**
- * Changes the address of this server's member, and its place in the list of servers. The member comes
- * first, because a change of the list wakes the leader, which adds a learner for a server without one.
- * A learner is replaced in that way, and copies the data again.
+ * Changes this server's address in etcd's members, and then in the list of servers. The list comes
+ * last because its change wakes the leader, which adds a learner for a server without a member. If
+ * the member is a learner, it is replaced in that way, and copies the data again.
  */
 export async function moveMember(
   { facts: { id: machine, hostname }, step }: MoveSetup,
@@ -60,7 +60,7 @@ export async function moveMember(
   await roster.changeServers(({ servers }) => withAddress(servers, { machine, hostname, address }));
 }
 
-/** @throws {SetupError} unless the cluster lists the certificates of this machine as valid */
+/** Reads this machine's certificate record. @throws {SetupError} if it is missing or revoked */
 export async function ownHolder({ facts }: Setup, { registry }: Connection): Promise<Holder> {
   const holder = await registry.access.holder(facts.id);
   if (holder !== null && holder.revoked === undefined) return holder;
@@ -69,7 +69,7 @@ export async function ownHolder({ facts }: Setup, { registry }: Connection): Pro
   );
 }
 
-/** Gives this server certificates for an address. Their key, their user and their end stay. */
+/** Reissues this server's certificates for an address, with the same key, etcd user and expiry. */
 export async function certifyAddress(
   setup: Setup,
   connection: Connection,

@@ -33,16 +33,16 @@ import { tellMachines } from './tell-machines.ts';
 const withoutMajority =
   'start the other servers; if they are lost or have new addresses too, run "musterctl recover" on one, and "musterctl join ADDRESS" on the others';
 
-/** A change of address. `membership.json` is written last, so it has the old one until all is done. */
+/** A change of address. `membership.json` is written last, so it keeps the old one until then. */
 interface Move {
   readonly membership: Membership;
   readonly from: string;
   readonly to: string;
-  /** Reaches the other servers, and this one at its new address. */
+  /** A connection to etcd on the other servers, and on this one at its new address. */
   readonly connection: Connection;
 }
 
-/** Gives this machine another address in its cluster. Each step keeps what an earlier run has made. */
+/** Changes this machine's address in its cluster. An interrupted run can safely be repeated. */
 export async function setAddress(setup: Setup, request: SetAddressRequest): Promise<void> {
   const { membership, facts, config, say } = setup;
   if (membership === null) throw new SetupError('this machine has not joined a cluster');
@@ -54,7 +54,7 @@ export async function setAddress(setup: Setup, request: SetAddressRequest): Prom
   const to = await newAddress(setup, from, request.address);
   const servers = [...new Set(membership.servers.map((each) => (each === from ? to : each)))];
   const changed = { ...membership, address: to, servers: servers.toSorted() };
-  // An earlier run may have been cut short on the way to another address.
+  // etcd may have a third address, if an earlier run was interrupted.
   const ofEtcd = await new LocalEtcd(config.state).address();
   if (to === from && (ofEtcd ?? from) === from) {
     await startMember(setup, membership);
@@ -100,7 +100,7 @@ async function newAddress(setup: Setup, from: string, given?: string): Promise<s
   );
 }
 
-/** Refuses what cannot work, before anything is changed. */
+/** Throws if the change of address cannot succeed. It runs before anything is changed. */
 async function check(setup: Setup, move: Move): Promise<void> {
   const { config, clock, step, note } = setup;
   const { membership, from, to } = move;
@@ -134,7 +134,7 @@ async function check(setup: Setup, move: Move): Promise<void> {
   }
 }
 
-/** A copy of a machine lacks its address too, and must not take the place of the original. */
+/** Whether this machine's identity still responds at the old address, so that this is a clone. */
 async function hasOriginal(setup: Setup, { membership, from, connection }: Move): Promise<boolean> {
   if (await isOwnAddress(from)) return false;
   const own = await readApiTls(tlsPaths(setup.config.state, 'api'));
@@ -142,7 +142,7 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
   const asked: Promise<unknown>[] = [
     createApiClient({ endpoint: urlOf(from, 'api'), tls }).version(),
   ];
-  // The etcd of a server goes on while its musterd is stopped.
+  // A server's etcd keeps running while its musterd is stopped.
   if (etcdAddress(membership) !== null)
     asked.push(connection.maintenance.status(urlOf(from, 'etcd')));
   const hasAnswered = Promise.any(asked).then(
@@ -153,8 +153,9 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
 }
 
 /**
- * This server's vote counts although the others cannot connect to it: they answer over the
- * connections that it opens. So one address in each pair of members has to be right.
+ * Checks that etcd will have a quorum. This server's vote counts although the others cannot connect
+ * to it, because they respond over the connections that it opens. So in each pair of members, one
+ * address has to be right.
  */
 async function assertMajority(
   setup: Setup,
@@ -173,7 +174,7 @@ async function assertMajority(
   );
 }
 
-/** Starts etcd at the new address, and tells its members. If they do not agree, it goes back. */
+/** Restarts etcd at the new address and updates its member. Rolls back if it finds no quorum. */
 async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
   const { config, facts, step } = setup;
   const etcd = new LocalEtcd(config.state);

@@ -11,13 +11,13 @@ import {
 import type { Connection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 
-/** A machine takes other servers only when its own have been silent for some seconds. */
+/** How long to retry. A machine switches servers only after its own were silent for a while. */
 const patienceMs = 15_000;
 
 /**
  * Tells the other machines the new address of their only server. The leader would do that too, but
- * not before their leases have ended, and then it soon moves their units.
- * @returns the addresses of the machines that have not taken the new one, and the host names of
+ * only after their leases have expired, and it would then soon move their units.
+ * @returns the addresses of the machines that have not switched (`untold`), and the host names of
  * those whose address is unknown
  */
 export async function tellMachines(
@@ -53,7 +53,7 @@ export async function tellMachines(
     due = again;
     if (due.length > 0) await sleep(1000);
   }
-  // A server notes the address of a new worker only some seconds after it has joined.
+  // A server records the address of a new worker only some seconds after it has joined.
   const unknown = holders.filter(
     ({ name, role, revoked }) =>
       role === 'worker' && revoked === undefined && !known.some(({ id }) => id === name),

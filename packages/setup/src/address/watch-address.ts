@@ -12,10 +12,10 @@ interface AddressWatch {
 }
 
 const checkEveryMs = 3000;
-/** DHCP may be late at boot, and a restart of the network takes the address away for a moment. */
+/** Several checks must fail, as DHCP may be late at boot or the network may be restarting. */
 const missesUntilLost = 5;
 
-/** Reports when the machine has lost its address, and when it is back. Ends with the signal. */
+/** Reports when the machine loses its address and when it gets it back, until the signal aborts. */
 export async function watchAddress(watch: AddressWatch, signal: AbortSignal): Promise<void> {
   const { address, clock, log, onChange, hasAddress = isOwnAddress } = watch;
   for (let misses = 0; !signal.aborted; await clock.sleep(checkEveryMs, signal)) {
@@ -29,7 +29,7 @@ export async function watchAddress(watch: AddressWatch, signal: AbortSignal): Pr
   }
 }
 
-/** Returns an address at which the units of a machine can be reached that has lost its own. */
+/** Returns another address at which this machine's units can be reached after it lost its own. */
 export async function spareAddress(membership: Membership): Promise<string | null> {
   const byDefault = await readAddress(null).catch(() => null);
   return byDefault ?? memberAddress({ ...membership, address: null });

@@ -40,16 +40,16 @@ import { followStore, revisionSinceRestore } from './switch-store.ts';
 
 type TokenRequest = JoinRequest & { readonly token: string };
 
-/** How long a server that is busy is asked again, even without `--wait`. */
+/** How long to retry a server that responds with 503, even without `--wait`. */
 const busyLimitMs = 15_000;
 
-/** `again`: the machine was a member, and has followed its cluster to other servers or data. */
+/** `when` is `again` if the machine was a member, and has switched to new servers or data. */
 interface Outcome {
   readonly membership: Membership;
   readonly when: 'now' | 'again' | 'already';
 }
 
-/** Adds this machine to a cluster, or brings it back. Each step keeps what an earlier run has made. */
+/** Joins this machine to a cluster, or rejoins it. An interrupted run can safely be repeated. */
 export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { facts, say } = setup;
   const { token, waitMs } = request;
@@ -86,7 +86,7 @@ async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcom
     : { membership: changed, when: 'again' };
 }
 
-/** Uses the token only if the certificates of this machine do not do. */
+/** Joins with the token, unless the existing certificates of this machine are sufficient. */
 async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
   let failure: Error | null = null;
   try {
@@ -97,7 +97,7 @@ async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
   }
   const valid = await validMembership(setup);
   if (failure instanceof NeedsTokenError) {
-    // Its own servers take it, and the named one does not.
+    // The machine's old servers accept it but the named one does not, so there are two clusters.
     if (valid !== null) await askToJoin(setup, twoClusters(request.servers.join(', ')));
   } else if (valid !== null) return { membership: valid, when: 'already' };
   else if (failure !== null) throw failure;
@@ -141,7 +141,7 @@ async function retrying<T>(setup: Setup, waitMs: number, act: () => Promise<T>):
   }
 }
 
-/** Exchanges the token for certificates, tries them, and writes the membership. */
+/** Exchanges the token for certificates, tests them against etcd, and writes the membership. */
 async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const { config, facts, step, membership: former } = setup;
   const { state } = config;
@@ -153,7 +153,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   if (problem !== null) throw new SetupError(problem);
   step('creating the key');
   const key = await ownKey(state);
-  // Only the server knows the role and the cluster of the token, so it judges these.
+  // The server evaluates these facts, because only it knows the token's role and cluster.
   const own = {
     boundTo: await boundCluster(setup),
     serverProblem: await serverProblem(setup, address),
@@ -208,7 +208,7 @@ async function addressTowardsAny(servers: readonly string[]): Promise<string> {
   );
 }
 
-/** Waits until this server's etcd has the data. @returns a sentence about its vote */
+/** Waits until this server's etcd has the data. Returns a message about its right to vote. */
 async function untilCopied(
   setup: Setup,
   membership: Membership & { readonly address: string },

@@ -2,14 +2,14 @@ import type { Revision } from '@muster/core';
 import type { RestoreMark } from '@muster/core/recovery';
 import { newerDataProblem } from '@muster/servers';
 
-/** What is known when a machine is to follow a store of its cluster that it does not trust. */
+/** The facts that decide whether a machine may switch to another store of its cluster. */
 export interface Rejoin {
   /** The server that the operator has named, and the state of its store. */
   readonly server: string;
   readonly restore: RestoreMark | null;
   readonly revision: Revision;
   readonly own: {
-    /** The restore that has made the store which this machine trusts. */
+    /** The restore that created the store which this machine currently trusts. */
     readonly restore: RestoreMark | null;
     /** The highest revision that this machine has acted on. */
     readonly revision: Revision;
@@ -20,7 +20,7 @@ export interface Rejoin {
 type RejoinVerdict =
   { readonly type: 'free' } | { readonly type: 'ask' | 'refused'; readonly reason: string };
 
-/** Decides whether the machine gives up its own store. Pure. */
+/** Decides whether the machine may switch to the other store, or has to ask the operator first. */
 export function judgeRejoin(rejoin: Rejoin): RejoinVerdict {
   const { server, restore, own } = rejoin;
   // Whether muster has restored the server's store later than the store of this machine.

@@ -28,7 +28,7 @@ import type { Setup } from '../setup/setup.ts';
 import { judgeRejoin } from './judge-rejoin.ts';
 import { followStore, isTrusted, ownStore } from './switch-store.ts';
 
-/** The cluster does not take the certificates of this machine, so it needs a token. */
+/** The cluster does not accept the certificates of this machine, so it needs a token. */
 export class NeedsTokenError extends SetupError {
   constructor(why: string) {
     super(
@@ -47,9 +47,9 @@ interface Found {
 }
 
 /**
- * Brings a member back to a cluster that knows its certificates, and leaves musterd to be started.
- * The trust in the store is written last, so a run that was cut short is judged like the first.
- * @returns null if the machine is there already, and nothing was changed
+ * Rejoins a cluster that accepts this machine's certificates. The caller starts musterd afterwards.
+ * The trusted store is recorded last, so an interrupted run is evaluated again like the first.
+ * @returns null if the machine was already up to date
  */
 export async function rejoin(
   setup: Setup,
@@ -72,7 +72,7 @@ export async function rejoin(
   const address =
     former.role === 'server' ? (chosen ?? (await addressTowards(found.server))) : chosen;
   const seat = former.role === 'server' && address !== null ? seating(setup, address) : null;
-  // This refuses a server for which there is no place.
+  // A dry run, which throws if the list of servers has no place for this one.
   seat?.(roster);
   if (!isSameStore) await confirm(setup, former, found);
 
@@ -88,14 +88,14 @@ export async function rejoin(
   return membership;
 }
 
-/** Brings back a machine whose data and trust are right. @returns null if it lacks nothing */
+/** Updates the servers of a machine that already trusts their store. Null if nothing changes. */
 async function takeServers(
   setup: Setup,
   former: Membership,
   servers: readonly string[],
 ): Promise<Membership | null> {
   const { state } = setup.config;
-  // A server may have stepped down for a restore that the operators have given up since.
+  // A server may have stepped down for a restore that the operators have since abandoned.
   const mark = stepDownFile(state);
   const isUpToDate = isDeepStrictEqual(servers, former.servers.toSorted());
   if (isUpToDate && (await mark.load()) === null) return null;
@@ -147,7 +147,7 @@ async function findStore(
   return { server, connection, roster, servers: voters.length > 0 ? voters.toSorted() : [server] };
 }
 
-/** Returns the change of the list of servers that gives this one a place at the address. */
+/** Returns a function that puts this server, with this address, into the list of servers. */
 function seating({ facts }: Setup, address: string): (roster: Roster) => readonly Server[] {
   const seat = { machine: facts.id, hostname: facts.hostname, address };
   return ({ servers }) => seatServer(withAddress(servers, seat), seat, () => true);

@@ -26,7 +26,7 @@ export async function isTrusted(setup: Setup, cluster: Membership): Promise<bool
   }
 }
 
-/** Looks at the store that this machine has used so far. */
+/** Returns the state of the store that this machine has used so far. */
 export async function ownStore(setup: Setup, membership: Membership): Promise<Rejoin['own']> {
   const known = await new StoreIdentityFile(setup.config.state).load();
   // One of the addresses may lead to the other store now.
@@ -40,15 +40,15 @@ export async function ownStore(setup: Setup, membership: Membership): Promise<Re
   };
 }
 
-/** Returns the highest revision that this machine has acted on; 0 if muster has not restored its store. */
+/** Returns the highest revision that this machine has acted on, or 0 if it knows of no restore. */
 export async function revisionSinceRestore(state: string): Promise<number> {
   const known = await new StoreIdentityFile(state).load();
   return known?.restore === undefined ? 0 : actedOnOf(known);
 }
 
 /**
- * Writes the membership. If its store is another than musterd trusts, it sets the data of the old one
- * aside, and accepts the new one so that the units here are kept. musterd must not run.
+ * Writes the membership. If musterd does not trust its store, this also sets the old etcd data
+ * aside and accepts the new store, so that the units here are kept. musterd must not be running.
  */
 export async function followStore(
   setup: Setup,

@@ -20,8 +20,9 @@ const ownEtcdProblem =
   'this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (docs/guides/backup.md)';
 
 /**
- * Returns this machine as a server. @throws {SetupError} if it cannot be one
- * @param request - null: the data is only looked at
+ * Checks that this machine can become the server, and chooses its address.
+ * @param request - null for a dry run, which checks nothing
+ * @throws {SetupError}
  */
 export async function newServer(
   setup: Setup,
@@ -38,7 +39,7 @@ export async function newServer(
     (address === former ? null : await portProblem(address, 'api')) ??
     (await serverProblem(setup, address));
   if (problem !== null) throw new SetupError(problem);
-  // This would otherwise fail in the middle of the switch.
+  // A mount point cannot be renamed, which would otherwise fail in the middle of the switch.
   const etcd = join(config.state, 'etcd');
   const [outer, inner] = await Promise.all([lstat(config.state), lstat(etcd).catch(() => null)]);
   if (inner !== null && inner.dev !== outer.dev) {
@@ -72,7 +73,7 @@ export async function assertSameCluster(setup: Setup, saved: SavedCluster): Prom
 }
 
 /**
- * The revision and the certificates follow from the clock.
+ * Checks the clock, from which the new revision and the certificates are derived.
  * @returns when the backup was saved. For a plain snapshot, that is the last time in its records.
  * @throws {SetupError} if the clock is before that
  */
@@ -81,7 +82,7 @@ export function assertClock(
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): number {
-  // A worker's clock, which is in its presence, may be wrong.
+  // Only the timestamps of servers count, because a worker's clock may be wrong.
   const servers = new Set(holders.filter(({ role }) => role === 'server').map(({ name }) => name));
   const times = [
     ...holders.map(({ origin }) => origin.at ?? 0),
@@ -95,7 +96,7 @@ export function assertClock(
   );
 }
 
-/** Returns the text of a key file of age. @throws {InvalidInputError} which repeats no key */
+/** Reads a key file of the encryption tool age. Its errors never contain the key. */
 export async function readIdentity(path: string): Promise<string> {
   const secretKey = /AGE-SECRET-KEY-(?:PQ-)?1/;
   const bytes = await readFile(path).catch((error: unknown) => {

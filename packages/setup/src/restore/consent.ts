@@ -9,7 +9,7 @@ import { highestRevision, judgeRestore } from './judge-restore.ts';
 import type { Attempt, Survey, Verdict } from './judge-restore.ts';
 import type { NewServer, StagedData } from './stage-data.ts';
 
-/** After the operator has thought for longer, the machines are asked again. */
+/** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
 
 export interface Judged {
@@ -35,7 +35,7 @@ export function judged(survey: Survey, attempt: Attempt, known: readonly KnownMa
   );
 }
 
-/** Asks the operator. @returns a new verdict if the answer has taken long */
+/** Asks the operator to confirm. If that takes long, it evaluates again and returns the result. */
 export async function confirm(
   { ask, clock }: Setup,
   { hostname, address }: NewServer,
@@ -46,7 +46,7 @@ export async function confirm(
   return clock.monotonic() - began > freshMs ? judge() : null;
 }
 
-/** Says what the operator has to know before the question. */
+/** Prints the summary and the warnings that precede the confirmation prompt. */
 export async function introduce(
   { config, facts, clock, say }: Setup,
   found: Judged & { staged: StagedData; backup: UnpackedBackup; known: readonly KnownMachine[] },
@@ -83,7 +83,7 @@ export async function introduce(
   for (const line of lackOfTrees(saved, trees)) say(line);
 }
 
-/** Returns a line if a backup is to replace data that `recover` could use. */
+/** Returns a warning if the backup would replace local data that `recover` could use. */
 export function unusedOwnData(state: string, { ownStore }: Pick<Survey, 'ownStore'>): string[] {
   if (ownStore !== null || !new LocalEtcd(state).hasData()) return [];
   return [
@@ -91,7 +91,7 @@ export function unusedOwnData(state: string, { ownStore }: Pick<Survey, 'ownStor
   ];
 }
 
-/** Returns a line if the server at `address` may have missed writes before the others were lost. */
+/** Returns a warning if the server at `address` may have missed the cluster's last writes. */
 export function lagOfOwnData(survey: Pick<Survey, 'reports'>, address: string): string[] {
   const own = survey.reports.get(address)?.data?.revision;
   if (own === undefined || highestRevision(survey) <= own) return [];

@@ -37,7 +37,7 @@ export function headline(
   return `Cluster ${authorities.cluster}, saved ${counted(Math.floor(ms / length), unit)} ago.`;
 }
 
-/** Returns the lines by which `--dry-run` lists a backup. */
+/** Returns the lines with which `--dry-run` describes a backup. */
 export function contentsOf(saved: SavedCluster, backup: UnpackedBackup): string[] {
   const { manifest, trees, snapshotBytes } = backup;
   const valid = saved.holders.filter(({ revoked }) => revoked === undefined);
@@ -62,7 +62,7 @@ export function contentsOf(saved: SavedCluster, backup: UnpackedBackup): string[
   return Object.entries(rows).map(([name, value]) => `  ${name}: ${value || 'none'}`);
 }
 
-/** Returns a line if units need trees that are not among these. */
+/** Returns a warning if units need trees that are not in `present`. */
 export function lackOfTrees({ trees }: SavedCluster, present: readonly string[]): string[] {
   const have = new Set(present);
   const lacking = trees.filter((digest) => !have.has(digest)).length;

@@ -4,32 +4,33 @@ import type { Restore, StoreReport } from '@muster/core/recovery';
 
 export type Report = Omit<StoreReport, 'notice' | 'health' | 'cluster'>;
 
-/** No clock gives such a revision before the year 2100, and one above it could not be counted on. */
+/** Higher reported revisions are ignored: no clock yields them before 2100, and they are unsafe. */
 const maxRevision = 2 ** 52;
 
-/** What the machines of a cluster have said. */
+/** The state of a cluster as its machines report it before a restore. */
 export interface Survey {
-  /** The answers of their musterd, by address. */
+  /** The response of each machine's musterd, by address. */
   readonly reports: ReadonlyMap<string, Report>;
   /** The addresses of the other servers whose etcd has a majority. */
   readonly majorities: readonly string[];
-  /** null: this machine has no etcd with a majority. */
+  /** The state of this machine's own etcd. Null if it has none, or none with a quorum. */
   readonly ownStore: { readonly restore: Restore | null } | null;
 }
 
 export interface Attempt {
   /** The id and the address of this machine. */
   readonly self: { readonly id: string; readonly address: string };
-  /** As `Restore.fileHash`. */
+  /** The hash of the backup file. Null for `recover`, which uses the server's own data. */
   readonly fileHash: string | null;
   readonly isForced: boolean;
-  /** For `recover`: the revision of this server's data. null: it is not known yet. */
+  /** For `recover`, the revision of this server's data. Null if it is not known yet. */
   readonly ownRevision: Revision | null;
 }
 
 /**
- * `done`: the same restore has been made, and is held. `works` and `newer` refuse the restore, and have
- * the address of the machine that is the reason. `forced`: `--force` has overruled one of them.
+ * `free`: the restore may proceed. `done`: the same restore was already made, and is on hold.
+ * `works` and `newer` refuse it because the machine at `address` has a working cluster or newer
+ * data. `forced`: `--force` has overridden such a refusal.
  */
 export type Verdict =
   | { readonly type: 'free' | 'forced' | 'done' }
@@ -40,11 +41,11 @@ export function judgeRestore(survey: Survey, attempt: Attempt): Verdict {
   const { self, fileHash, isForced, ownRevision } = attempt;
   const last = survey.ownStore?.restore;
   const held = last?.hold === 'held' && last.server === self.id ? last : null;
-  // Machines that are ahead of a restore do not follow it, and those that work only a forced one.
+  // The held restore suffices unless a machine is ahead of it, or it now has to be forced.
   const isEnough =
     held !== null && highestRevision(survey) < held.firstRevision && (held.isForced || !isForced);
   if (isEnough && held.fileHash === fileHash) return { type: 'done' };
-  // Nothing has followed from a restore that is held, so the operator may make another in its place.
+  // A restore that is on hold has had no effect yet, so the operator may replace it with another.
   const replaced = held !== null && (fileHash !== null || held.fileHash === null) ? held.id : null;
   const reports = [...survey.reports];
   const [working] = [

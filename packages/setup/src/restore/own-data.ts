@@ -12,8 +12,8 @@ import type { Setup } from '../setup/setup.ts';
 import { assertRoom } from './stage-data.ts';
 
 /**
- * Stops this server's etcd, and calls `use` with a database that has all of its writes. etcd stays
- * stopped meanwhile, because it could take writes that the copy lacks.
+ * Stops this server's etcd, and calls `use` with a copy of its database that has all writes. etcd
+ * stays stopped meanwhile, because it could accept writes that the copy lacks.
  */
 export async function withOwnData(
   { config, step }: Setup,
@@ -40,9 +40,9 @@ export async function withOwnData(
 }
 
 /**
- * Makes sure that an etcd which runs now is started again, even if this process is killed: a transient
- * service waits for the lock that this process holds. During a switch, systemd skips that start.
- * @returns a function that starts it now
+ * Ensures that a running etcd is started again even if this process is killed: a transient service
+ * waits for the lock that this process holds. During the switch of files, systemd skips that start.
+ * @returns a function that starts etcd now
  */
 async function promiseEtcdBack(runtime: string): Promise<() => Promise<void>> {
   const isRunning = await systemctl('is-active', etcdService).then(
@@ -63,8 +63,8 @@ async function promiseEtcdBack(runtime: string): Promise<() => Promise<void>> {
 const metricsSocket = 'metrics.sock:0';
 
 /**
- * Brings the database of a member up to the end of its log. The database alone lacks the last writes,
- * and `--force-new-cluster` fails on a learner.
+ * Applies a member's whole write-ahead log to its database, which alone lacks the last writes.
+ * `--force-new-cluster` is no alternative, because it fails on a learner.
  * @param data - a copy of the member's data directory
  * @returns the path of the database
  */
@@ -75,8 +75,9 @@ export async function replayLog(place: Workplace, data: string): Promise<string>
 }
 
 /**
- * This etcd has no certificates, so the other members do not talk to it. Without a majority it serves
- * no client and has no graceful stop. So its metrics say how far it is, and it commits each write.
+ * Runs etcd until it has applied the log up to `index`. Without certificates it has no peers and no
+ * quorum, so it serves no client and cannot stop gracefully. Its progress is therefore read from
+ * its metrics, and it commits each write to disk at once.
  */
 async function runUntilApplied(place: Workplace, data: string, index: number): Promise<void> {
   const child = startChild(place, ['etcd'], {

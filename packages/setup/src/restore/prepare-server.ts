@@ -19,17 +19,17 @@ import type { Switch } from './switch-files.ts';
 import { issueServer, knownMachines, takeOver, unawareWorkers } from './take-over.ts';
 import { writeMark } from './work-directory.ts';
 
-/** What is the same for a backup and for a server's own data. */
+/** The data to restore, which comes from a backup or from this server's own etcd. */
 interface Source {
   readonly snapshot: string;
   readonly prefix: string;
   readonly server: NewServer;
   readonly isForced: boolean;
-  /** null: the data is this server's own. */
+  /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
 }
 
-/** Stages all files of the new server, and writes the mark, unless the restore has been made. */
+/** Stages the new server's files and writes the marker file, unless the restore is done. */
 export async function prepareServer(setup: Setup, place: Workplace, source: Source): Promise<void> {
   const { config, membership, clock, step } = setup;
   const { prefix, server, isForced, backup } = source;
@@ -98,7 +98,7 @@ async function markReady(
   });
   const stored = new Set(await storedTrees(state));
   const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
-  // The store may be on another disk.
+  // The store of trees may be on another disk than the work directory.
   const store = storeDirectory(state);
   await assertRoom(
     existsSync(store) ? { directory: store } : place,
@@ -118,7 +118,7 @@ function addressesOf(machines: readonly KnownMachine[], role: KnownMachine['role
   return machines.flatMap((each) => (each.role === role ? (each.address ?? []) : []));
 }
 
-/** The machines may know an address that the backup lacks. A lost server may have had this one's. */
+/** Fills in addresses that the backup lacks, and clears any that the new server has now. */
 function withReportedAddresses(
   known: readonly KnownMachine[],
   { reports }: Survey,

@@ -9,10 +9,10 @@ import { startProgram } from '@muster/systemd';
 import { issueThrowawayRoot } from '@muster/trust';
 import { SetupError } from '../setup/setup.ts';
 
-/** Where a restore does its work. Nothing outside of `directory` is changed. */
+/** The work directory and the etcd program of a restore. Staging changes no file elsewhere. */
 export interface Workplace {
   readonly directory: string;
-  /** The etcd program. etcdutl is beside it. */
+  /** The path of etcd. etcdutl is in the same directory. */
   readonly etcd: string;
 }
 
@@ -20,7 +20,7 @@ export interface Workplace {
 export interface Child {
   /** Resolves with its standard output. @throws {SetupError} if it fails */
   readonly output: () => Promise<string>;
-  /** Calls `probe` until it returns true; errors count as "not yet". @throws {SetupError} */
+  /** Polls `probe` until it returns true, ignoring its errors. Throws if the process exits. */
   readonly until: (probe: () => Promise<boolean>) => Promise<void>;
   readonly end: (signal: 'SIGTERM' | 'SIGKILL') => Promise<void>;
 }
@@ -30,7 +30,7 @@ const startLimitMs = 600_000;
 /** setpriv(1) exits with this status if the program does not exist. */
 const notFoundStatus = 127;
 
-/** Options for an etcd that no other member can reach, and that takes writes however full it is. */
+/** Flags for an etcd that no other member can reach, and that has no quota. */
 export const isolated = {
   'listen-peer-urls': 'unix://peer.sock:0',
   'quota-backend-bytes': -1,
@@ -45,7 +45,7 @@ export function startChild(
 ): Child {
   const path = program === 'etcd' ? etcd : `${etcd}utl`;
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
-  // Variables such as ETCD_… would configure it. Node has no option like that of setpriv(1).
+  // Inherited ETCD_… variables would configure etcd. setpriv(1) kills it when this process dies.
   const child = startProgram(['setpriv', '--pdeathsig', 'KILL', path, ...words, ...flags], {
     cwd: directory,
     env: { PATH: process.env['PATH'] },
@@ -60,7 +60,7 @@ export function startChild(
     if (child.exitCode === notFoundStatus)
       return new SetupError(`${program} is not installed; muster's Debian package includes it`);
     const lines = stderr.trim().split('\n');
-    // A panic ends with its stack.
+    // The last line of a Go panic is part of the stack trace, so look for its first line.
     const why = lines.find((line) => line.startsWith('panic:')) ?? lines.at(-1) ?? '';
     const how = why.slice(0, 400) || (child.signalCode ?? `status ${child.exitCode}`);
     return new SetupError(

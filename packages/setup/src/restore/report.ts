@@ -13,8 +13,8 @@ import { atEtcd } from './survey.ts';
 const workersLimitMs = 30_000;
 
 /**
- * Waits for the new server and its workers, and says what is left to do. It reads all that from the
- * restored cluster, so a command that is repeated says the same.
+ * Waits for the new server and its workers, and prints the next steps. All of that is read from the
+ * restored cluster, so a repeated command prints the same.
  */
 export async function reportRestore(setup: Setup): Promise<void> {
   const { config, facts, say } = setup;
@@ -61,7 +61,7 @@ export async function reportRestore(setup: Setup): Promise<void> {
     say('Revoke again the certificates that you have revoked since the backup.');
 }
 
-/** @returns the ids of the machines that are present, after 30 s at the latest */
+/** Waits up to 30 s for the workers to return. Returns the ids of all present machines. */
 async function untilBack(
   setup: Setup,
   workers: readonly KnownMachine[],

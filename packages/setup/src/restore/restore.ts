@@ -26,8 +26,8 @@ const services: Services = {
 };
 
 /**
- * Makes this machine the only server of a cluster. Up to the mark, it changes nothing but its work
- * directory. After the mark, the same command completes it.
+ * Makes this machine the only server of a cluster. Until it writes the marker file, it changes
+ * nothing but its work directory. If it is interrupted later, the same command completes it.
  */
 export async function restore(
   setup: Setup,
@@ -87,7 +87,7 @@ async function fromBackup(setup: Setup, request: RestoreRequest, place: Workplac
   say('The backup is whole. Nothing was changed.');
 }
 
-/** The machines are asked before etcd is stopped, because that may end a majority. */
+/** Recovers from local data. It surveys first, because stopping etcd may break a quorum. */
 async function fromOwnData(setup: Setup, request: RecoverRequest, place: Workplace): Promise<void> {
   const { state } = setup.config;
   const membership = ownServer(setup);

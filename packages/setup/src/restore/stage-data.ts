@@ -30,7 +30,7 @@ export interface StageOptions {
 
 /** Restored data, which is open in a private etcd. */
 export interface StagedData {
-  /** The random id of this restore. It also makes etcd's id of its cluster a new one. */
+  /** The random id of this restore. As etcd's cluster token, it also changes etcd's cluster id. */
   readonly id: string;
   readonly firstRevision: Revision;
   /** The revision of the snapshot. */
@@ -38,23 +38,23 @@ export interface StagedData {
   readonly saved: SavedCluster;
   readonly admin: EtcdAdmin;
   readonly data: RestoredData;
-  /** Stops the private etcd. It can be repeated. */
+  /** Stops the private etcd. The call is idempotent. */
   readonly close: () => Promise<void>;
 }
 
-/** etcd reserves two segments of its log. */
+/** The disk space that etcd preallocates for two segments of its write-ahead log. */
 const logBytes = 2 * 64_000_000;
-/** A cluster whose revision is ahead of the clock may have gone on by up to this much unseen. */
+/** Is added to a revision that is ahead of the clock, to exceed writes that nobody has reported. */
 const revisionMargin = 1_000_000_000;
 
-/** Returns the directory whose files take the place of those in the state directory. */
+/** Returns the directory with the staged files, which will replace those of the state directory. */
 export function stagedState({ directory }: Pick<Workplace, 'directory'>): string {
   return join(directory, 'state');
 }
 
 /**
- * Makes the data of a cluster with one member from a snapshot, and opens it. Its revision is the time
- * in microseconds, so that it also rises when one snapshot is restored twice.
+ * Restores a snapshot as a single-member cluster, and opens it in a private etcd. Its revision is
+ * the time in microseconds, so that it also increases when one snapshot is restored twice.
  * @throws {SetupError}
  */
 export async function stageData(place: Workplace, options: StageOptions): Promise<StagedData> {
@@ -105,7 +105,7 @@ export async function stageData(place: Workplace, options: StageOptions): Promis
   }
 }
 
-/** @throws {SetupError} if the disk has less room */
+/** @throws {SetupError} if fewer than `bytes` are free on the directory's disk */
 export async function assertRoom(
   { directory }: Pick<Workplace, 'directory'>,
   bytes: number,

@@ -10,7 +10,7 @@ interface SurveyOptions {
   /** A state directory with the certificates of a server of the cluster. */
   readonly certificates: string;
   readonly prefix: string;
-  /** The addresses to begin with. The machines name more. */
+  /** The addresses to ask first. Their responses supply further addresses. */
   readonly servers: readonly string[];
   readonly others: readonly string[];
   /** This machine's state directory and membership. */
@@ -20,7 +20,7 @@ interface SurveyOptions {
 
 const answerLimitMs = 3000;
 
-/** Asks all machines that can be found how their store is. It changes nothing. */
+/** Asks all machines that can be found for the state of their store. It changes nothing. */
 export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
   const first = await surveyOnce(options);
   const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
@@ -29,7 +29,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
   // The servers may have just been switched off, which a machine notices only after this time.
   await sleep(worksForMs);
   const second = await surveyOnce(options);
-  // A machine that is silent now has not taken its word back.
+  // If a machine does not respond the second time, its first report still counts.
   return { ...second, reports: new Map([...first.reports, ...second.reports]) };
 }
 
@@ -50,7 +50,7 @@ async function surveyOnce(options: SurveyOptions): Promise<Survey> {
   const probe = async (address: string): Promise<void> => {
     probed.add(address);
     const read = atEtcd({ state: certificates, prefix, address }, ({ roster }) => roster.read());
-    // etcd looks at the user only when a majority has confirmed the read.
+    // A denial also proves a quorum, because etcd checks the user only after confirming the read.
     if (await read.then(() => true, isPermissionDenied)) majorities.push(address);
   };
   const round = (servers: readonly string[], others: readonly string[]): Promise<unknown> =>

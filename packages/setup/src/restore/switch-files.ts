@@ -11,22 +11,22 @@ import type { Setup } from '../setup/setup.ts';
 import { stagedState } from './stage-data.ts';
 import { removeWork, workDirectory } from './work-directory.ts';
 
-/** The content of the mark. With the staged files, it is all that the switch needs. */
+/** The content of the marker file. With the staged files, it suffices to complete a restore. */
 export interface Switch {
-  /** The path of the backup. null: the command is `recover`. */
+  /** The path of the backup, or null if the command is `recover`. */
   readonly file: string | null;
   readonly member: EtcdSetup;
   readonly unpacked: Pick<UnpackedBackup, 'trees' | 'treesDirectory'> | null;
 }
 
-/** What the switch asks of systemd. */
+/** Stops, enables and starts musterd and etcd during the switch to the staged files. */
 export interface Services {
   readonly stop: () => Promise<unknown>;
   readonly enable: () => Promise<unknown>;
   readonly start: () => Promise<unknown>;
 }
 
-/** Returns the switch that was interrupted. null: there is none. */
+/** Reads the marker file. Returns null if no switch to staged files is pending. */
 export function readMark(state: string): Promise<Switch | null> {
   return new StateFile(restoreMarkPath(state), (value) => (isSwitch(value) ? value : null)).load();
 }
@@ -36,8 +36,8 @@ function isSwitch(value: unknown): value is Switch {
 }
 
 /**
- * Puts the staged files in the place of this machine's, which are set aside. It can be repeated as long
- * as the mark exists. The files of running units stay: their checkpoints, trees and credentials.
+ * Sets this machine's state files aside, and moves the staged ones in. It can be repeated while the
+ * marker file exists. The checkpoints, trees and credentials of running units stay.
  */
 export async function switchFiles(
   { step, log }: Pick<Setup, 'step' | 'log'>,
@@ -46,7 +46,7 @@ export async function switchFiles(
   step('stopping the services');
   await services.stop();
   if (mark.unpacked !== null) {
-    // This has to wait for the end of musterd, whose transfers a second store would clear.
+    // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
     step('storing the files of units');
     const store = openTreeStore({ directory: storeDirectory(state), reserveBytes: () => 0, log });
     try {
@@ -69,7 +69,7 @@ export async function switchFiles(
   step('starting the services');
   await rm(restoreMarkPath(state));
   await services.start();
-  // Otherwise a power cut could bring the mark back without the staged files.
+  // Without this sync, a power cut could bring the marker file back without the staged files.
   await syncDirectory(dirname(restoreMarkPath(state)));
   removeWork(state);
 }

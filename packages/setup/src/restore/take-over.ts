@@ -16,7 +16,7 @@ interface ServerIdentity {
   readonly credentials: Credentials;
 }
 
-/** Writes a new key and its certificates to a state directory. They replace this machine's former ones. */
+/** Writes a new key and its certificates, which supersede the old ones, to a state directory. */
 export async function issueServer(
   state: string,
   { authorities, holders }: SavedCluster,
@@ -33,10 +33,10 @@ export async function issueServer(
   return { holder, key, credentials };
 }
 
-/** Returns the other machines whose certificates are not revoked, by their host names. */
+/** Returns the other machines whose certificates are not revoked, sorted by host name. */
 export function knownMachines(saved: SavedCluster, self: string): KnownMachine[] {
   const present = new Map(saved.machines.map((machine) => [machine.id, machine]));
-  // Data that was saved soon after a restore may have no presences.
+  // A backup from just after an earlier restore may lack presences, so use that restore's list too.
   const earlier = new Map(saved.restore?.machines.map(({ id, address }) => [id, address]));
   const known = saved.holders.flatMap(({ name: id, role, hostname, address, revoked }) => {
     if (!isMachineRole(role) || revoked !== undefined || id === self) return [];
@@ -54,9 +54,9 @@ export function knownMachines(saved: SavedCluster, self: string): KnownMachine[]
 }
 
 /**
- * Returns the workers that may not notice a restore. They would take the restored assignments for
- * new orders, and stop the units that the backup lacks.
- * @param answering - the addresses of the machines that have told about their store
+ * Returns the workers that may be too old to notice a restore. They would obey the restored
+ * assignments, and stop the units that the backup lacks.
+ * @param answering - the addresses of the machines that have reported the state of their store
  */
 export function unawareWorkers(
   saved: SavedCluster,
@@ -65,7 +65,7 @@ export function unawareWorkers(
 ): KnownMachine[] {
   const aware = new Set([
     ...saved.machines.filter((machine) => knowsFeature(machine, 'recovery')).map(({ id }) => id),
-    // The restore before has judged these.
+    // The previous restore has already checked these machines.
     ...(saved.restore?.machines.map(({ id }) => id) ?? []),
   ]);
   return machines.filter(
@@ -92,7 +92,7 @@ export async function takeOver(
   const { id: machine, hostname, address } = server;
   await data.dropTransient();
   for (const [id, step] of (await roster.read()).departures) {
-    // The leader completes the removal of a machine. One that was only leaving has to ask again.
+    // Keep pending removals for the leader to complete. Other departures must be requested again.
     if (step !== 'remove' || id === machine) await roster.endDeparture(id);
   }
   await roster.changeServers(() => [

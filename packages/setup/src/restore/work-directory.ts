@@ -6,14 +6,14 @@ import { runOrThrow } from '../setup/setup.ts';
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** Returns the directory in which a restore works. It holds only copies. */
+/** Returns the work directory of a restore. It holds only copies, so it is safe to delete. */
 export function workDirectory(state: string): string {
   return join(dirname(restoreMarkPath(state)), 'work');
 }
 
 /**
- * Calls `work` with an empty work directory. That gets the cluster's keys, unencrypted, so it is also
- * removed if the process is ended: musterctl does that when the operator says no.
+ * Calls `work` with an empty work directory. It will hold the cluster's keys unencrypted, so it is
+ * also removed if the process is terminated, as musterctl does when the operator declines.
  */
 export async function inWorkDirectory(state: string, work: () => Promise<void>): Promise<void> {
   const cleanUp = (): void => {
@@ -35,7 +35,7 @@ export async function inWorkDirectory(state: string, work: () => Promise<void>):
   await work().finally(cleanUp);
 }
 
-/** Does nothing while the mark exists, because the switch needs the files. */
+/** Removes the work directory, unless the marker file exists and the staged files are needed. */
 export function removeWork(state: string): void {
   if (statSync(restoreMarkPath(state), { throwIfNoEntry: false }) !== undefined) return;
   const work = workDirectory(state);
@@ -43,17 +43,17 @@ export function removeWork(state: string): void {
   try {
     rmdirSync(dirname(work));
   } catch (error) {
-    // The operator may have put a backup there.
+    // The parent directory may not be empty, because the operator may have put a backup there.
     unlessCode(['ENOENT', 'ENOTEMPTY', 'EBUSY'], undefined)(error);
   }
 }
 
-/** After this the restore is certain: the services do not start until `switchFiles` has ended. */
+/** Commits the restore by writing the marker file. No service starts until the switch is done. */
 export async function writeMark(state: string, mark: object): Promise<void> {
   const draft = join(workDirectory(state), 'ready.json');
   await runOrThrow('sync', '--file-system', workDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
-  // On another thread, the mark could appear while the handler of a signal removes the files.
+  // Rename synchronously, or the marker could appear while a signal handler removes the files.
   renameSync(draft, restoreMarkPath(state));
   await syncDirectory(dirname(restoreMarkPath(state)));
 }

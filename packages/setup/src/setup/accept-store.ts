@@ -18,7 +18,7 @@ const maxListed = 40;
 
 /**
  * Makes this machine's musterd trust the store that it is configured for, and keep the units that
- * this would stop or restart. Nothing changes before the question. It can be repeated at each step.
+ * this would stop or restart. Nothing changes before the operator confirms. It is safe to repeat.
  */
 export async function acceptStore(
   setup: Setup,
@@ -83,7 +83,7 @@ async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
 }
 
 /**
- * Checks the store as musterd does, and returns what that would know of it afterwards.
+ * Verifies the store's identity as musterd does, and returns the record that musterd would save.
  * @param known - null accepts any store, and creates a cluster in an empty one
  * @throws {StoreUntrustedError}
  */
@@ -107,8 +107,8 @@ async function checkStore(
 }
 
 /**
- * The agent keeps the units whose checkpoints have another `acceptedAt`. A wiped store counts its
- * revisions anew, and so may be accepted at the same one as the store before it.
+ * Clears `acceptedAt` in checkpoints where it equals the new one, because the agent keeps only
+ * units with another value. They can be equal because a wiped store counts its revisions anew.
  */
 async function markAsEarlier(
   checkpoints: FileCheckpointStore,

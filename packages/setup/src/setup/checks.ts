@@ -20,7 +20,7 @@ export async function chosenAddress(
 ): Promise<string | null> {
   if (option === undefined) {
     const { address } = config.machine;
-    // The configured one may be that of a router which translates addresses.
+    // Ignore a configured address that is not local, such as that of a NAT router.
     return address !== null && (await isOwnAddress(address)) ? canonical(address) : null;
   }
   if (isIP(option) !== 0 && ownAddresses(true).includes(canonical(option)))
@@ -51,7 +51,7 @@ function ownAddresses(withLoopback: boolean): string[] {
     .map(({ address }) => address);
 }
 
-/** Returns why this machine cannot listen on a port; null: it can. */
+/** Returns why this machine cannot listen on the service's port, or null if it can. */
 export function portProblem(address: string, service: keyof typeof ports): Promise<string | null> {
   const where = hostAndPort(address, service);
   return new Promise((done) => {
@@ -63,7 +63,7 @@ export function portProblem(address: string, service: keyof typeof ports): Promi
   });
 }
 
-/** Returns why this machine cannot run etcd; null: it can. */
+/** Returns why this machine cannot run etcd, or null if it can. */
 export async function serverProblem({ config }: Setup, address: string): Promise<string | null> {
   const version = await installedEtcd();
   if (version === null || minorOf(version) < testedMinor) {
@@ -76,8 +76,8 @@ export async function serverProblem({ config }: Setup, address: string): Promise
 }
 
 /**
- * Returns the etcd that the options name; null: the servers run etcd.
- * @param defaults - what the server has that this machine joins
+ * Parses the `--etcd…` options. Returns null if there are none, so that the servers run etcd.
+ * @param defaults - the settings of the server that this machine joins
  */
 export function externalEtcd(
   options: Omit<InitRequest, 'verb'>,

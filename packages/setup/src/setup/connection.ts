@@ -13,9 +13,9 @@ export interface Connection extends EtcdAdmin {
 }
 
 interface ConnectOptions {
-  /** The store has to be this one. Absent: any store is trusted. */
+  /** The identity that the store must have. If absent, any store is trusted. */
   readonly known?: StoreIdentityRecord | null;
-  /** Any server may answer at an address, also one whose certificate has another. */
+  /** Accepts the certificate of any server of the cluster, even one issued for another address. */
   readonly isByName?: boolean;
 }
 

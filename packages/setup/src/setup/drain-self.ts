@@ -11,8 +11,8 @@ const stickyHint =
   'A unit with Sticky=yes then waits for musterctl move, or musterctl machine forget.';
 
 /**
- * Has the leader drain this machine, and waits for it. A worker may not ask for that by the API.
- * @throws {SetupError} if units could go but have not, or if a restore keeps them here
+ * Asks the leader through etcd to drain this machine, as a worker may not use the API, and waits.
+ * @throws {SetupError} if movable units have not moved, or if a restore keeps units here
  */
 export async function drainSelf(
   setup: Setup,

@@ -10,9 +10,9 @@ export async function wasRefused({ config, facts, log }: Setup): Promise<boolean
 }
 
 /**
- * Looks for another machine that is in the cluster under the machine-id of this one. musterd has not
- * noticed such a machine if it has not run in this boot, or only for a few seconds.
- * @returns words for that machine; null: there is none
+ * Looks for another machine that is in the cluster under the machine-id of this one. musterd has
+ * not noticed such a machine if it has not run in this boot, or only for a few seconds.
+ * @returns a description of that machine for messages, or null if there is none
  * @throws {StoreUnavailableError}
  */
 export async function findOriginal(
@@ -24,10 +24,10 @@ export async function findOriginal(
   if (present !== null && present.bootId !== facts.bootId) {
     const { hostname, address } = present;
     if (address === null) return hostname;
-    // With an address of this machine, the record is left over from its last boot.
+    // If the address is local, the presence record is only left over from this machine's last boot.
     if (!(await isOwnAddress(address))) return `${hostname} (${address})`;
   }
-  // The etcd of a server goes on while its musterd is stopped.
+  // A server's etcd keeps running while its musterd is stopped.
   const address = etcdAddress(membership);
   if (address === null || (await isOwnAddress(address))) return null;
   const member = memberOf({ address }, await members.list());
@@ -35,7 +35,7 @@ export async function findOriginal(
   return (await members.answers(member)) ? `The server at ${address}` : null;
 }
 
-/** Returns the address at which the member of etcd of this membership runs; null: it has none. */
+/** Returns the address of this machine's etcd member, or null if it runs no etcd. */
 export function etcdAddress({ role, etcd, address }: Membership): string | null {
   return role === 'server' && etcd === null ? address : null;
 }

@@ -11,8 +11,8 @@ const noteEveryMs = 10_000;
 const lookEveryMs = 300;
 
 /**
- * Waits until the keepers have fetched the trees that would be lost with this machine. They do so
- * unasked, as long as this musterd runs.
+ * Waits until the keepers have fetched the trees that would be lost with this machine. They fetch
+ * them automatically, as long as this musterd runs.
  * @throws {SetupError} after `limitMs`, or if no keeper is there to take them
  */
 export async function handOverTrees(
@@ -22,7 +22,7 @@ export async function handOverTrees(
 ): Promise<void> {
   const began = clock.monotonic();
   const never = new AbortController().signal;
-  // A musterd that has just started or stopped has no copies in etcd, but the disk has the trees.
+  // Include the trees on disk: a musterd that has just started or stopped lists none in etcd.
   const seen = new Set(onDisk);
   for (let notes = 1; ; await clock.sleep(lookEveryMs, never)) {
     const snapshot = view.snapshot();
@@ -33,7 +33,7 @@ export async function handOverTrees(
     const waitedMs = clock.monotonic() - began;
     const isNoteDue = waitedMs >= notes * noteEveryMs;
     const problem = `no other keeper has the files of ${trees}`;
-    // The leader gets the time until the first note to replace a keeper.
+    // Give the leader until the first progress note to replace a missing keeper.
     if (isNoteDue && !hasTaker(snapshot, facts.id))
       throw new SetupError(`${problem}, and none is present that has room; see musterctl files`);
     if (waitedMs > limitMs) throw new SetupError(problem);

@@ -27,7 +27,7 @@ import { startMember, stopMusterd } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-/** Makes this machine a cluster. Each step keeps what an earlier run has made. */
+/** Creates a cluster with this machine as its server. An interrupted run can safely be repeated. */
 export async function init(setup: Setup, request: InitRequest): Promise<void> {
   const etcd = externalEtcd(request);
   const chosen = await chosenAddress(setup, request.address);
@@ -88,7 +88,8 @@ async function found(
   const { clusterId } = (await registry.units.cluster()).snapshot();
   if (boundTo !== null && boundTo !== clusterId) throw otherClusterError();
   if (etcd === null && credentials.etcd !== undefined) {
-    // If the data is ever lost, etcd must not begin an empty cluster without access control.
+    // Configure without `isNew`, so that after a data loss etcd starts no empty, unprotected
+    // cluster.
     await new LocalEtcd(state).configure(member);
     await becomeFirstServer(setup, connection, { address, user: credentials.etcd.user });
   }
@@ -145,7 +146,7 @@ async function ownAuthorities(setup: Setup, address: string): Promise<Authoritie
 }
 
 async function startEtcd(setup: Setup, member: EtcdSetup): Promise<void> {
-  // With --dev, musterd has an etcd on the same data.
+  // Stop musterd, because with --dev it runs an etcd of its own on the same data.
   await stopMusterd(setup);
   setup.step('starting etcd');
   const etcd = new LocalEtcd(setup.config.state);
@@ -161,7 +162,7 @@ async function becomeFirstServer(
   step('recording this server');
   const [own] = await members.list();
   const peerUrl = urlOf(address, 'peers');
-  // The member of --dev has an address that nobody can reach.
+  // A member that was created by --dev has a peer URL that nobody can reach.
   if (own !== undefined && own.peerUrl !== peerUrl) await members.setPeerUrl(own.id, peerUrl);
   const server = { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null };
   await roster.changeServers(() => [server]);

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 
-/** A server as `leave` sees it. Only those count whose etcd has started. */
+/** A server whose etcd member has started. `leave` ignores all others. */
 export interface SeenServer {
   readonly machine: string;
   readonly hostname: string;
@@ -10,7 +10,7 @@ export interface SeenServer {
 }
 
 export type LeaveVerdict =
-  /** `last`: the cluster ends with this machine. */
+  /** `free` means that the machine may leave, and `last` that the cluster ends with it. */
   | { readonly type: 'free' | 'last' }
   | { readonly type: 'refused' | 'risky'; readonly reason: string };
 
@@ -28,7 +28,7 @@ export function judgeLeave(
   const others = servers.filter((server) => server !== own);
   const silent = others.find(({ answers }) => !answers);
   const voters = others.filter(({ isVoter }) => isVoter);
-  // A learner gets the vote if the number would be even without it.
+  // A learner is promoted if the number of remaining voters would otherwise be even.
   const heirs =
     voters.length % 2 === 0 ? others.filter((each) => each.isVoter || each.answers) : voters;
   const needed = heirs.length === 0 ? silent : heirs.find(({ answers }) => !answers);
@@ -42,7 +42,7 @@ export function judgeLeave(
     const reason = `this is the last server, and other machines need it (${names}); let them leave, or join another server first`;
     return { type: 'refused', reason };
   }
-  // A server whose etcd is down takes no vote away that could be used.
+  // If this server's etcd is down, its departure does not reduce the number of usable votes.
   if (heirs.length !== 2 || !own.answers) return { type: 'free' };
   const names = heirs.map(({ hostname }) => hostname).join(' and ');
   const reason = `Only ${names} will have a vote. Both will be needed for any change until a third server joins.`;
@@ -50,8 +50,8 @@ export function judgeLeave(
 }
 
 /**
- * Returns those of a machine's trees that have a record, and that no other keeper has. The copies of
- * other machines do not count, because a worker can claim any.
+ * Returns those trees of a machine that are in use and that no other keeper has. Copies on other
+ * machines do not count, because a worker could claim to have any tree.
  */
 export function onlyCopies(
   { trees, treeCopies, keepers }: Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'>,

@@ -30,7 +30,7 @@ import { disableServices, stopMusterd } from './services.ts';
 
 const forcedDrainMs = 60_000;
 
-/** Takes this machine out of its cluster. `Membership.leaving` tells a later run where to go on. */
+/** Removes this machine from its cluster. A later run resumes from `Membership.leaving`. */
 export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
   const { membership, config, facts, say, step } = setup;
   const etcd = new LocalEtcd(config.state);
@@ -53,7 +53,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   await removeUnits(setup);
   const problem = await removeNames(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
-  // Only a leave that was neither forced nor the last has seen its trees on another keeper.
+  // Only an unforced leave from a surviving cluster has verified that a keeper has the trees.
   const mayHaveOnlyCopies = isForced || leaving !== 'released';
   const store = await removeStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
@@ -77,7 +77,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   }
 }
 
-/** Does all that needs the cluster. */
+/** Does the steps that need the cluster. Returns `released` if that has removed this machine. */
 async function signOff(
   setup: Setup,
   membership: Membership,
@@ -85,7 +85,7 @@ async function signOff(
 ): Promise<'released' | 'alone'> {
   const { config, facts, note, step } = setup;
   const giveUp = (error: unknown): 'released' | 'alone' => {
-    // The user in etcd is the last thing that the leader removes.
+    // The leader removes the machine's etcd user last, so a denial means that it has finished.
     const mayBeOut = membership.role === 'worker' || membership.leaving === 'begun';
     if (mayBeOut && membership.etcd === null && isPermissionDenied(error)) return 'released';
     if (!isForced) throw withForceHint(error);
@@ -122,8 +122,8 @@ async function signOff(
       await takeTurn(setup, connection, membership, { verdict, isForced });
   }
   const begun = { ...membership, servers, leaving: 'begun' as const };
-  // A later run must not ask a stopped musterd for the drain. A running one also writes this file,
-  // so that it is written again after the stop.
+  // Record the progress first, so that a later run does not ask a stopped musterd for the drain. A
+  // running musterd may overwrite this file, so it is written again after the stop.
   await writeMembership(config.state, begun);
   await stopMusterd(setup);
   await writeMembership(config.state, begun);
@@ -142,7 +142,7 @@ async function signOff(
   }
 }
 
-/** A clone has the keys of its original, so whatever it told the cluster would count for that. */
+/** Leaves without telling the cluster, which would take a clone's requests for the original's. */
 async function leaveAsClone(
   { note, ask }: Setup,
   membership: Membership,
@@ -166,8 +166,8 @@ async function leaveAsClone(
 }
 
 /**
- * Makes sure that this is the only server that leaves, and that it still may. Each one writes before
- * it reads, so of two at once at least one sees the other.
+ * Ensures that this is the only server that leaves, and that it still may. Each server writes its
+ * departure before it reads the others, so of two at once, at least one sees the other.
  */
 async function takeTurn(
   setup: Setup,
@@ -197,7 +197,7 @@ async function takeTurn(
   }
 }
 
-/** Another musterd has to lead, and take this server out. */
+/** Checks that musterd runs on another server, which has to lead and remove this one. */
 async function assertOneRuns({ config }: Setup, servers: Roster['servers']): Promise<void> {
   const tls = { ...(await readApiTls(tlsPaths(config.state, 'api'))), servername: serverName };
   const endpoint = servers.map(({ address }) => urlOf(address, 'api')).join(',');
@@ -224,7 +224,7 @@ async function confirm({ note, ask }: Setup, verdict: LeaveVerdict): Promise<voi
 interface Survey {
   readonly connection: Connection;
   readonly verdict: LeaveVerdict;
-  /** The addresses at which etcd will answer when this machine is out. */
+  /** The addresses at which etcd will be reachable after this machine has been removed. */
   readonly servers: readonly string[];
 }
 
@@ -238,7 +238,7 @@ async function survey(
   const original = await findOriginal(setup, connection, membership);
   if (original !== null) return { original };
   const verdict = await judge(connection, membership, roster);
-  // The only voter hands over to the learner.
+  // If this is the only voter, a learner takes over, so add the addresses of the ready servers.
   const isOnlyVoter = membership.servers.every((address) => address === membership.address);
   const heirs = isOnlyVoter ? roster.servers.filter(({ isReady }) => isReady) : [];
   const servers = new Set([...membership.servers, ...heirs.map(({ address }) => address)]);
@@ -292,9 +292,9 @@ async function untilReleased(
 }
 
 /**
- * Waits until no server maintains its member of etcd. The caller has written its departure, beside
- * which no further turn is given.
- * @param except - a machine whose turn does not count
+ * Waits until no server is maintaining its etcd member. The caller has written its departure, which
+ * prevents further maintenance turns.
+ * @param except - a machine whose turn is ignored
  */
 function untilNoTurn(
   setup: Setup,

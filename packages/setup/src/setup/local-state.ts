@@ -8,7 +8,7 @@ import { FileCheckpointStore, openSystemd, removeRuns } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-/** Holds the authorities of an `init` until they are in etcd. */
+/** The file that holds the certificate authorities during `init`, until they are in etcd. */
 export const foundingFile = 'init.json';
 
 const clusterFiles = [
@@ -25,7 +25,7 @@ export async function removeState({ config }: Setup, ...names: readonly string[]
   for (const name of names) await rm(join(config.state, name), { recursive: true, force: true });
 }
 
-/** Returns the id of the cluster whose units are on this machine; null: there are none. */
+/** Returns the id of the cluster whose units are on this machine, or null if there are no units. */
 export async function boundCluster({ config, facts, log }: Setup): Promise<string | null> {
   const directory = join(config.runtime, 'units');
   const units = await new FileCheckpointStore({ directory, bootId: facts.bootId, log }).load();
@@ -33,7 +33,7 @@ export async function boundCluster({ config, facts, log }: Setup): Promise<strin
   return (await new StoreIdentityFile(config.state).load())?.clusterId ?? 'unknown';
 }
 
-/** Removes what musterd knows of any cluster but this one. musterd must not run. */
+/** Removes musterd's local state unless it belongs to this cluster. musterd must not be running. */
 export async function forgetOtherClusters(setup: Setup, clusterId: string | null): Promise<void> {
   const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
   if (known?.clusterId === clusterId) return;

@@ -26,14 +26,14 @@ import { assertOnlyService, musterdService, serviceProblem } from './services.ts
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-/** muster-etcd.service has this path, too. */
+/** This path is fixed, because muster-etcd.service contains it too. */
 const stateDirectory = '/var/lib/muster';
 
 /** Carries out the request of the musterctl that has started this process, and exits. */
 export async function serveSetup(
   carryOut: (setup: Setup, request: SetupRequest) => Promise<void>,
 ): Promise<never> {
-  // When musterctl is killed, nothing goes on unseen.
+  // Exit when musterctl is killed, so that no setup continues unattended.
   process.once('disconnect', () => process.exit(1));
   let sent = Promise.resolve();
   const send = (type: SetupMessage['type'], text: string): void => {
@@ -81,7 +81,7 @@ async function prepare(
     facts,
     membership: await ownMembership(request, facts.id),
     clock: createClock(),
-    // Failures reach the user as errors.
+    // The log is discarded, because failures reach the user as error messages.
     log: createLog('error', { write: () => undefined }),
     step: (text) => send('step', text),
     say: (text) => send('say', text),
@@ -123,7 +123,7 @@ async function ownMembership(request: SetupRequest, machine: string): Promise<Me
   const read = await readMembership(stateDirectory);
   if (read === null) return null;
   if (typeof read === 'string' || read.machine !== machine) {
-    // A clone must not take its original out of the cluster.
+    // A forced leave ignores the membership, so that a clone cannot remove its original.
     if (request.verb === 'leave' && request.isForced) return null;
     throw new SetupError(typeof read === 'string' ? read : clonedProblem(read));
   }

@@ -19,7 +19,7 @@ import type { Setup } from './setup.ts';
 export const musterdService = 'musterd.service';
 const hint = 'see journalctl -u musterd, and run this command again';
 
-/** Returns why systemd cannot start a unit; null: it can. */
+/** Returns why systemd cannot load a unit, or null if it can. */
 export async function serviceProblem(unit: string): Promise<string | null> {
   const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
   if (state === 'loaded') return null;
@@ -27,7 +27,7 @@ export async function serviceProblem(unit: string): Promise<string | null> {
   return `${unit} is not installed; docs/start/packages.md says where to get it`;
 }
 
-/** @throws {SetupError} if a musterd runs that systemctl cannot stop */
+/** @throws {SetupError} if a musterd is running outside of musterd.service */
 export async function assertOnlyService(state: string): Promise<void> {
   if ((await systemctl('show', '--value', '-p', 'MainPID', musterdService)) !== '0') return;
   try {
@@ -98,7 +98,7 @@ export function localApi({ config }: Setup): ApiClient {
 /** The first systemd that looks for `LoadCredential=NAME` in /run/credstore. */
 const credstoreVersion = 251;
 
-/** Returns what will not work on this machine as the manual says. */
+/** Returns warnings about features that will not work on this machine as documented. */
 async function readSystemWarnings(): Promise<string[]> {
   const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
   return systemWarnings(await read('/proc/1/maps'), await read('/sys/fs/selinux/enforce'));

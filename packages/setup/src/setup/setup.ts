@@ -10,16 +10,16 @@ export class SetupError extends MusterError {
   readonly code = 'setup';
 }
 
-/** The dependencies of `init`, `join` and `leave`. */
+/** The context of the setup commands, such as `init`, `join`, `leave` and `restore`. */
 export interface Setup {
-  /** The operator's configuration, without what follows from the membership. */
+  /** The operator's configuration, without the settings that are derived from the membership. */
   readonly config: Config;
   readonly facts: Facts;
-  /** null: the machine belongs to no cluster. */
+  /** Null if the machine belongs to no cluster. */
   readonly membership: Membership | null;
   readonly clock: Clock;
   readonly log: DaemonLog;
-  /** Shows what is done next. */
+  /** Shows the next step as a progress message. */
   readonly step: (text: string) => void;
   /** Prints a line of the result. */
   readonly say: (text: string) => void;
@@ -32,7 +32,7 @@ export interface Setup {
 const noteEveryMs = 10_000;
 
 /**
- * Calls `probe` until it returns true. Errors count as "not yet".
+ * Polls `probe` until it returns true, and retries after errors.
  * @param what - completes "waiting for …"
  * @throws {UnreachableError} after `limitMs`, with the last error and the hint
  */
