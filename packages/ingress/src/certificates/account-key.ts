@@ -17,7 +17,7 @@ export function thumbprintOf(key: string): string {
  * @param header - `kid` is the URL of the account, or null before that is known
  * @param content - null makes it a POST-as-GET
  */
-export function signRequest(
+export function signAcmeRequest(
   key: string,
   { kid, ...header }: { readonly url: string; readonly nonce: string; readonly kid: string | null },
   content: object | null,

@@ -14,9 +14,9 @@ import {
 } from '@muster/trust';
 import { orderCertificate } from './acme-order.ts';
 import type { AcmeOptions } from './acme-requests.ts';
-import { checkChain } from './check-chain.ts';
+import { checkCertificateChain } from './check-chain.ts';
 import { exchange } from '../../../client/src/exchange.ts';
-import type { Issued } from './issuers.ts';
+import type { IssuedCertificate } from './issuers.ts';
 
 type Reply =
   { status?: number; headers?: Record<string, string>; body?: object | string } | 'cut' | 'hang';
@@ -64,7 +64,10 @@ async function replyTo(path: string, request: string): Promise<Reply> {
   return script[path]?.shift() ?? usual[path] ?? orderIs('valid');
 }
 
-function order(replies: typeof script, more: Partial<AcmeOptions> = {}): Promise<Issued> {
+function order(
+  replies: typeof script,
+  more: Partial<AcmeOptions> = {},
+): Promise<IssuedCertificate> {
   [script, paths, pauses] = [replies, [], []];
   const clock = {
     now: () => 0,
@@ -238,10 +241,12 @@ test('a request without an answer ends', async () => {
 test('a chain has to be in order, and loses all that is no certificate', async () => {
   const key = createKey();
   const leaf = await issueForHost(authority, { publicKey: publicKeyOf(key), host }, Date.now());
-  expect(checkChain(createKey() + leaf + authority.cert, { key, host }).pem).toBe(
+  expect(checkCertificateChain(createKey() + leaf + authority.cert, { key, host }).pem).toBe(
     key + leaf + authority.cert,
   );
-  expect(() => checkChain(leaf + ca, { key, host })).toThrow('have not signed each other');
+  expect(() => checkCertificateChain(leaf + ca, { key, host })).toThrow(
+    'have not signed each other',
+  );
 });
 
 test.each(['/authz', '/order', '/finalize', '/cert'])(

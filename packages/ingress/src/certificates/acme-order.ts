@@ -1,42 +1,42 @@
 import type { Answer } from '@muster/client';
 import type { Fields } from '@muster/core';
 import { createHostRequest, createKey } from '@muster/trust';
-import { errorIn, hasValue, readAnswer } from './acme-answers.ts';
-import { AcmeRequests, isProblem, locationOf } from './acme-requests.ts';
+import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
+import { AcmeRequests, isAcmeProblem, locationHeaderOf } from './acme-requests.ts';
 import type { AcmeOptions } from './acme-requests.ts';
-import { checkChain } from './check-chain.ts';
+import { checkCertificateChain } from './check-chain.ts';
 import { OrderError } from './issuers.ts';
-import type { Issued } from './issuers.ts';
+import type { IssuedCertificate } from './issuers.ts';
 
 /**
  * Orders a certificate with a new key for one host (RFC 8555). The proxies answer every challenge,
  * so nothing has to be prepared. The CA's default profile and lifetime apply.
  * @throws {OrderError}
  */
-export async function orderCertificate(options: AcmeOptions): Promise<Issued> {
+export async function orderCertificate(options: AcmeOptions): Promise<IssuedCertificate> {
   const requests = new AcmeRequests(options);
   return carryOut(requests, options.host).catch((error: unknown) => {
-    if (!isProblem(error, 'accountDoesNotExist')) throw error;
+    if (!isAcmeProblem(error, 'accountDoesNotExist')) throw error;
     return carryOut(requests, options.host);
   });
 }
 
-async function carryOut(requests: AcmeRequests, host: string): Promise<Issued> {
+async function carryOut(requests: AcmeRequests, host: string): Promise<IssuedCertificate> {
   const identifiers = [{ type: 'dns', value: host }];
-  let answer = await requests.ask(await requests.signIn(), { identifiers });
-  const url = locationOf(answer);
-  const order = <T>(read: (f: Fields) => T): T => readAnswer(answer, 'order', read);
+  let response = await requests.ask(await requests.signIn(), { identifiers });
+  const url = locationHeaderOf(response);
+  const order = <T>(read: (f: Fields) => T): T => parseAcmeResponse(response, 'order', read);
   // The CA may return an order that an earlier attempt has left at any stage.
-  if (statusOf(answer) === 'pending') {
+  if (statusOf(response) === 'pending') {
     for (const each of order((f) => f.listOfTexts('authorizations')))
       await authorize(requests, each);
-    answer = await pollWhile(['pending'], requests, { url });
+    response = await pollWhile(['pending'], requests, { url });
   }
   const key = createKey();
-  if (statusOf(answer) === 'ready') {
+  if (statusOf(response) === 'ready') {
     const csr = (await createHostRequest(key, host)).toString('base64url');
     const finalize = order((f) => f.text('finalize'));
-    answer = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
+    response = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
       if (!(error instanceof OrderError)) throw error;
       if (!error.facts.isTransient && !error.facts.isNotFound) throw error;
       // Read the order again: only the response may have been lost, and the certificate may exist.
@@ -46,39 +46,39 @@ async function carryOut(requests: AcmeRequests, host: string): Promise<Issued> {
     });
   }
   // A replica of the CA may still say `ready` after the order was finalized.
-  answer = await pollWhile(['processing', 'ready'], requests, { url, last: answer });
-  if (statusOf(answer) !== 'valid') {
-    const reason = order(errorIn) ?? `the order is ${statusOf(answer)}`;
+  response = await pollWhile(['processing', 'ready'], requests, { url, last: response });
+  if (statusOf(response) !== 'valid') {
+    const reason = order(acmeErrorText) ?? `the order is ${statusOf(response)}`;
     throw new OrderError(`the CA has issued no certificate: ${reason}`);
   }
   const { body } = await requests.read(order((f) => f.text('certificate')));
-  return checkChain(body, { key, host });
+  return checkCertificateChain(body, { key, host });
 }
 
 async function authorize(requests: AcmeRequests, url: string): Promise<void> {
-  let answer = await requests.read(url);
+  let response = await requests.read(url);
   const challenge = <T>(read: (f: Fields) => T): T | undefined =>
-    readAnswer(answer, 'authorization', (f) => {
-      const all = hasValue(f, 'challenges') ? f.objects('challenges') : [];
+    parseAcmeResponse(response, 'authorization', (f) => {
+      const all = hasNonNullField(f, 'challenges') ? f.objects('challenges') : [];
       return all.filter((each) => each.text('type') === 'http-01').map(read)[0];
     });
-  if (statusOf(answer) === 'pending') {
+  if (statusOf(response) === 'pending') {
     const offered = challenge((f) => ({ url: f.text('url'), status: f.text('status') }));
     if (offered === undefined) throw new OrderError('the CA does not offer the challenge http-01');
-    if (offered.status === 'pending') answer = await requests.ask(offered.url, {});
+    if (offered.status === 'pending') response = await requests.ask(offered.url, {});
     let polls = 0;
     do {
       polls += 1;
       // The CA may retry for longer than we wait (RFC 8555, section 8.2), so note its last error.
-      const soFar = challenge(errorIn);
-      await requests.pauseAfter(answer, polls).catch((error: unknown) => {
+      const soFar = challenge(acmeErrorText);
+      await requests.pauseAfter(response, polls).catch((error: unknown) => {
         throw soFar === undefined ? error : notValidated(soFar);
       });
-      answer = await requests.read(url);
-    } while (statusOf(answer) === 'pending');
+      response = await requests.read(url);
+    } while (statusOf(response) === 'pending');
   }
-  if (statusOf(answer) === 'valid') return;
-  throw notValidated(challenge(errorIn) ?? `the authorization is ${statusOf(answer)}`);
+  if (statusOf(response) === 'valid') return;
+  throw notValidated(challenge(acmeErrorText) ?? `the authorization is ${statusOf(response)}`);
 }
 
 function notValidated(reason: string): OrderError {
@@ -90,14 +90,14 @@ async function pollWhile(
   requests: AcmeRequests,
   { url, last }: { readonly url: string; readonly last?: Answer },
 ): Promise<Answer> {
-  let answer = last ?? (await requests.read(url));
-  for (let polls = 1; statuses.includes(statusOf(answer)); polls += 1) {
-    await requests.pauseAfter(answer, polls);
-    answer = await requests.read(url);
+  let response = last ?? (await requests.read(url));
+  for (let polls = 1; statuses.includes(statusOf(response)); polls += 1) {
+    await requests.pauseAfter(response, polls);
+    response = await requests.read(url);
   }
-  return answer;
+  return response;
 }
 
-function statusOf(answer: Answer): string {
-  return readAnswer(answer, 'resource', (f) => f.text('status'));
+function statusOf(response: Answer): string {
+  return parseAcmeResponse(response, 'resource', (f) => f.text('status'));
 }

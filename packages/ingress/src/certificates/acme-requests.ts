@@ -3,8 +3,8 @@ import type { Answer } from '@muster/client';
 import { backoffMs, messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
-import { signRequest } from './account-key.ts';
-import { readAnswer, refusalOf, retryAfterOf } from './acme-answers.ts';
+import { signAcmeRequest } from './account-key.ts';
+import { errorFromResponse, parseAcmeResponse, retryAfterOf } from './acme-responses.ts';
 import { OrderError } from './issuers.ts';
 import type { OrderRequest } from './issuers.ts';
 
@@ -15,10 +15,10 @@ export interface AcmeOptions extends OrderRequest {
   readonly ca?: string;
 }
 
-const orderLimitMs = 180_000;
-const requestLimitMs = 30_000;
+const orderTimeoutMs = 180_000;
+const requestTimeoutMs = 30_000;
 const maxBadNonces = 20;
-const maxRepeats = 3;
+const maxRetries = 3;
 const untrustedCodes = /^(?:UNABLE_TO_(?:VERIFY|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO_SELF_SIGNED)/;
 
 /** Makes the requests of one ACME order, within its timeout. All methods throw `OrderError`. */
@@ -31,7 +31,7 @@ export class AcmeRequests {
 
   constructor(options: AcmeOptions) {
     this.#options = options;
-    this.#endsAt = options.clock.monotonic() + orderLimitMs;
+    this.#endsAt = options.clock.monotonic() + orderTimeoutMs;
   }
 
   /**
@@ -39,8 +39,8 @@ export class AcmeRequests {
    * @returns the URL for new orders
    */
   async signIn(): Promise<string> {
-    const answer = await this.#repeating(() => this.#send('GET', this.#options.directory));
-    const urls = readAnswer(answer, 'directory', (f) => ({
+    const answer = await this.#withRetries(() => this.#send('GET', this.#options.directory));
+    const urls = parseAcmeResponse(answer, 'directory', (f) => ({
       nonce: f.text('newNonce'),
       account: f.text('newAccount'),
       order: f.text('newOrder'),
@@ -48,9 +48,11 @@ export class AcmeRequests {
     this.#nonceUrl = urls.nonce;
     this.#account = null;
     try {
-      this.#account = locationOf(await this.ask(urls.account, { termsOfServiceAgreed: true }));
+      this.#account = locationHeaderOf(
+        await this.ask(urls.account, { termsOfServiceAgreed: true }),
+      );
     } catch (error) {
-      if (!isProblem(error, 'externalAccountRequired')) throw error;
+      if (!isAcmeProblem(error, 'externalAccountRequired')) throw error;
       throw new OrderError(
         'the CA requires an external account, which muster does not support: name another CA in Certificates=, or set an own certificate as the credential route-tls.NAME',
       );
@@ -65,7 +67,7 @@ export class AcmeRequests {
       const nonce = this.#nonce;
       if (nonce === null) throw new OrderError('the CA has sent no nonce');
       this.#nonce = null;
-      const body = signRequest(
+      const body = signAcmeRequest(
         this.#options.accountKey,
         { url, nonce, kid: this.#account },
         content,
@@ -73,7 +75,7 @@ export class AcmeRequests {
       try {
         return await this.#send('POST', url, body);
       } catch (error) {
-        if (!isProblem(error, 'badNonce') || refused >= maxBadNonces) throw error;
+        if (!isAcmeProblem(error, 'badNonce') || refused >= maxBadNonces) throw error;
       }
     }
   }
@@ -83,7 +85,7 @@ export class AcmeRequests {
    * twice. It retries a 404 too, because a replica of the CA may not know a new URL yet.
    */
   ask(url: string, content: object | null): Promise<Answer> {
-    return this.#repeating(() => this.post(url, content), true);
+    return this.#withRetries(() => this.post(url, content), true);
   }
 
   read(url: string): Promise<Answer> {
@@ -105,12 +107,12 @@ export class AcmeRequests {
   }
 
   /** Retries after transient errors. Use it only for requests that are safe to send twice. */
-  async #repeating(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
+  async #withRetries(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
     for (let tries = 1; ; tries += 1) {
       try {
         return await request();
       } catch (error) {
-        if (!(error instanceof OrderError) || tries > maxRepeats) throw error;
+        if (!(error instanceof OrderError) || tries > maxRetries) throw error;
         const { isTransient, retryAfterMs, isNotFound } = error.facts;
         if (!isTransient && !retryAfterMs && !(mayLag && isNotFound)) throw error;
         await this.pauseOrThrow(error, tries);
@@ -125,7 +127,7 @@ export class AcmeRequests {
       throw new OrderError(`the CA's URL ${address} does not use https`);
     if (clock.monotonic() >= this.#endsAt) throw tooSlow();
     const headers = body === undefined ? {} : { 'content-type': 'application/jose+json' };
-    const options = { method, headers, body, ca, signal, limitMs: requestLimitMs };
+    const options = { method, headers, body, ca, signal, limitMs: requestTimeoutMs };
     const answer = await exchange(url, options).catch((error: unknown) => {
       const isUntrusted = untrustedCodes.test(errorCode(error));
       const remedy = isUntrusted
@@ -140,22 +142,22 @@ export class AcmeRequests {
     });
     const nonce = answer.headers['replay-nonce'];
     if (typeof nonce === 'string' && /^[\w-]+$/.test(nonce)) this.#nonce = nonce;
-    if (answer.status >= 300) throw refusalOf(answer, clock.now());
+    if (answer.status >= 300) throw errorFromResponse(answer, clock.now());
     return answer;
   }
 }
 
 function tooSlow(retryAfterMs?: number): OrderError {
-  return new OrderError(`the CA needs more than ${orderLimitMs / 1000} s for the order`, {
+  return new OrderError(`the CA needs more than ${orderTimeoutMs / 1000} s for the order`, {
     retryAfterMs,
   });
 }
 
-export function isProblem(error: unknown, type: string): boolean {
+export function isAcmeProblem(error: unknown, type: string): boolean {
   return error instanceof OrderError && error.facts.type === type;
 }
 
-export function locationOf({ headers: { location } }: Answer): string {
+export function locationHeaderOf({ headers: { location } }: Answer): string {
   if (location === undefined) throw new OrderError("the CA's answer lacks the header Location");
   return location;
 }

@@ -13,11 +13,16 @@ import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
 import { OrderError } from './issuers.ts';
 import type { Issuers, OrderRequest } from './issuers.ts';
-import { begunOrder, failedOrder, mendedOrder, recordFor } from './orders.ts';
-import type { Attempt, Outcome } from './orders.ts';
+import {
+  orderAfterFailure,
+  orderAfterPathFixed,
+  orderBeforeAttempt,
+  routeForOutcome,
+} from './orders.ts';
+import type { OrderAttempt, OrderOutcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
 
-interface KeeperOptions {
+interface ControllerOptions {
   readonly issuers: Issuers;
   readonly clock: Clock;
   readonly log: Log;
@@ -42,15 +47,15 @@ const maxProbes = 20;
  * is stored if this musterd leads again.
  */
 export class CertificateKeeper {
-  readonly #options: KeeperOptions;
-  readonly #outcomes = new Set<Outcome>();
+  readonly #options: ControllerOptions;
+  readonly #outcomes = new Set<OrderOutcome>();
   /** When the ACME challenge path of each host was last probed, in boot-clock ms. */
   readonly #probedAt = new Map<string, number>();
   #isOrdering = false;
   #proxyName = '';
   #loop: ReconcileLoop | null = null;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: ControllerOptions) {
     this.#options = options;
   }
 
@@ -94,17 +99,17 @@ export class CertificateKeeper {
     const proxy = isHeld(snapshot.restore) ? null : this.#findProxy(snapshot);
     if (proxy === null) return false;
     for (const outcome of this.#outcomes) {
-      const route = recordFor(outcome, snapshot, proxy.certificates);
+      const route = routeForOutcome(outcome, snapshot, proxy.certificates);
       if (route === null || (await this.#store(access, outcome, route)))
         this.#outcomes.delete(outcome);
       if (route !== null) return true;
     }
     const plan = planCertificates(snapshot, proxy, clock.now());
     const [[correction], [internal], [next]] = [plan.corrections, plan.internal, plan.orders];
-    const attempt = (route: RouteHost, source: string): Attempt => ({
+    const attempt = (route: RouteHost, source: string): OrderAttempt => ({
       route,
       source,
-      begun: begunOrder(route.order, source, clock.now()),
+      begun: orderBeforeAttempt(route.order, source, clock.now()),
       replaces: snapshot.credentials.get(proxyCredentials.issued + route.host)?.modRevision ?? 0,
     });
     if (correction) await writeRoute(access, correction);
@@ -125,9 +130,9 @@ export class CertificateKeeper {
   }
 
   /** Issues from the internal CA. That has no rate limit, so no retry time is stored beforehand. */
-  async #issueInternal(access: Access, attempt: Attempt): Promise<void> {
+  async #issueInternal(access: Access, attempt: OrderAttempt): Promise<void> {
     const { issuers } = this.#options;
-    let outcome: Outcome;
+    let outcome: OrderOutcome;
     try {
       const authority = await access.leadership.certificates.authority(() =>
         issuers.createAuthority(),
@@ -151,7 +156,7 @@ export class CertificateKeeper {
     return null;
   }
 
-  async #begin(access: Access, attempt: Attempt): Promise<void> {
+  async #begin(access: Access, attempt: OrderAttempt): Promise<void> {
     const { route, source: directory, begun } = attempt;
     const accountKey = await this.#publishAccount(access, directory).catch(
       async (error: unknown) => {
@@ -168,7 +173,7 @@ export class CertificateKeeper {
     });
   }
 
-  async #order(attempt: Attempt, request: OrderRequest): Promise<Outcome> {
+  async #order(attempt: OrderAttempt, request: OrderRequest): Promise<OrderOutcome> {
     const { issuers, clock, log, stopSignal } = this.#options;
     const { host, accountKey } = request;
     log.info({ host, source: attempt.source }, 'ordering a certificate');
@@ -185,20 +190,20 @@ export class CertificateKeeper {
   }
 
   /** Turns a local error, such as a damaged key, into a failed outcome. Rethrows etcd outages. */
-  #ownFailure(attempt: Attempt, error: unknown): Outcome {
+  #ownFailure(attempt: OrderAttempt, error: unknown): OrderOutcome {
     if (error instanceof StoreUnavailableError && !isPermissionDenied(error)) throw error;
     return this.#failure(attempt, error, false);
   }
 
-  #failure(attempt: Attempt, error: unknown, isPathBroken: boolean): Outcome {
+  #failure(attempt: OrderAttempt, error: unknown, isPathBroken: boolean): OrderOutcome {
     const retryAfterMs = error instanceof OrderError ? error.facts.retryAfterMs : undefined;
     const failure = { message: messageOf(error), retryAfterMs, isPathBroken };
-    const order = failedOrder(attempt.begun, failure, this.#options.clock.now());
+    const order = orderAfterFailure(attempt.begun, failure, this.#options.clock.now());
     return { ...attempt, type: 'failed', order };
   }
 
   /** Stores an outcome in etcd. Returns false if the route's record or the leader has changed. */
-  async #store(access: Access, outcome: Outcome, route: RouteHost): Promise<boolean> {
+  async #store(access: Access, outcome: OrderOutcome, route: RouteHost): Promise<boolean> {
     const { clock, log } = this.#options;
     const { host } = route;
     const { source } = outcome;
@@ -237,7 +242,7 @@ export class CertificateKeeper {
       const { host, order } = route;
       this.#probedAt.set(host, now);
       if (!order || !(await issuers.answersChallenge(host, thumbprint, signal))) return false;
-      return writeRoute(access, { ...route, order: mendedOrder(order, clock.now()) });
+      return writeRoute(access, { ...route, order: orderAfterPathFixed(order, clock.now()) });
     });
     return (await Promise.all(probes)).includes(true);
   }

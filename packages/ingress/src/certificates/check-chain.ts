@@ -1,16 +1,16 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { OrderError } from './issuers.ts';
-import type { Issued } from './issuers.ts';
+import type { IssuedCertificate } from './issuers.ts';
 
 /**
  * Checks that a PEM chain matches the key and the host. Any text between its certificates is
  * dropped. Their validity is not compared with the current time, as the local clock may be wrong.
  * @throws {OrderError}
  */
-export function checkChain(
+export function checkCertificateChain(
   text: string,
   { key, host }: { readonly key: string; readonly host: string },
-): Issued {
+): IssuedCertificate {
   const chain = certificatesIn(text);
   const [leaf] = chain;
   const refusal = (what: string): OrderError => new OrderError(`the CA has sent ${what}`);

@@ -4,7 +4,7 @@ import type { Clock } from '@muster/core';
 import { createKey, createRouteAuthority, issueForHost, publicKeyOf } from '@muster/trust';
 import { thumbprintOf } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
-import { checkChain } from './check-chain.ts';
+import { checkCertificateChain } from './check-chain.ts';
 import type { Issuers } from './issuers.ts';
 
 export function createIssuers(clock: Clock): Issuers {
@@ -13,7 +13,10 @@ export function createIssuers(clock: Clock): Issuers {
     issueInternal: async (authority, host) => {
       const key = createKey();
       const subject = { publicKey: publicKeyOf(key), host };
-      return checkChain(await issueForHost(authority, subject, clock.now()), { key, host });
+      return checkCertificateChain(await issueForHost(authority, subject, clock.now()), {
+        key,
+        host,
+      });
     },
     createAccountKey: createKey,
     thumbprintOf,
@@ -23,7 +26,7 @@ export function createIssuers(clock: Clock): Issuers {
 }
 
 /** Requests a random ACME challenge from the host, and checks the response as a CA would. */
-async function answersChallenge(
+export async function answersChallenge(
   host: string,
   thumbprint: string,
   signal: AbortSignal,

@@ -1,7 +1,7 @@
 import type { Authority } from '@muster/core';
 import type { RouteCertificate } from '@muster/core/routes';
 
-export interface Issued extends Omit<RouteCertificate, 'source'> {
+export interface IssuedCertificate extends Omit<RouteCertificate, 'source'> {
   /** The private key, followed by the chain. */
   readonly pem: string;
 }
@@ -15,11 +15,11 @@ export interface OrderRequest {
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */
 export interface Issuers {
   createAuthority(): Promise<Authority>;
-  issueInternal(authority: Authority, host: string): Promise<Issued>;
+  issueInternal(authority: Authority, host: string): Promise<IssuedCertificate>;
   createAccountKey(): string;
   thumbprintOf(accountKey: string): string;
   /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */
-  order(request: OrderRequest, signal: AbortSignal): Promise<Issued>;
+  order(request: OrderRequest, signal: AbortSignal): Promise<IssuedCertificate>;
   /** Whether the host responds to a challenge as a CA expects. Takes seconds, and never rejects. */
   answersChallenge(host: string, thumbprint: string, signal: AbortSignal): Promise<boolean>;
 }

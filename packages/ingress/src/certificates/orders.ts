@@ -4,8 +4,8 @@ import type { ClusterSnapshot, Revision } from '@muster/core';
 import { backoffMs, printable } from '@muster/core';
 import { proxyCredentials } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
-import { certificateSourceOf } from './needs.ts';
-import type { Issued } from './issuers.ts';
+import { certificateSourceOf } from './renewal-urgency.ts';
+import type { IssuedCertificate } from './issuers.ts';
 
 const hourMs = 3600_000;
 const firstPauseMs = hourMs / 4;
@@ -22,7 +22,7 @@ interface Failure {
 }
 
 /** Returns the order to store before the CA is contacted. It already has the next retry time. */
-export function begunOrder(
+export function orderBeforeAttempt(
   last: CertificateOrder | undefined,
   source: string,
   now: number,
@@ -32,7 +32,7 @@ export function begunOrder(
   return { nextAt, attempts, source, problem: last?.problem };
 }
 
-export function failedOrder(
+export function orderAfterFailure(
   begun: CertificateOrder,
   { message, retryAfterMs, isPathBroken }: Failure,
   now: number,
@@ -50,17 +50,17 @@ export function failedOrder(
  * other, and is followed by a full backoff. So there are at most four in an hour, and Let's Encrypt
  * allows five to fail.
  */
-export function mendedOrder(order: CertificateOrder, now: number): CertificateOrder {
+export function orderAfterPathFixed(order: CertificateOrder, now: number): CertificateOrder {
   return { ...order, nextAt: Math.min(order.nextAt, now), challengePath: 'mended' };
 }
 
 /** Shortens a retry delay that was stored by a clock that was ahead. Null if it is plausible. */
-export function correctedOrder(order: CertificateOrder, now: number): CertificateOrder | null {
+export function clampRetryTime(order: CertificateOrder, now: number): CertificateOrder | null {
   const longestMs = (order.isLimited ? maxRetryAfterMs : maxPauseMs) + hourMs;
   return order.nextAt > now + longestMs ? { ...order, nextAt: now + firstPauseMs } : null;
 }
 
-export interface Attempt {
+export interface OrderAttempt {
   /** The route's record at the time when the attempt was planned. */
   readonly route: RouteHost;
   readonly source: string;
@@ -69,9 +69,9 @@ export interface Attempt {
   readonly replaces: Revision;
 }
 
-export type Outcome = Attempt &
+export type OrderOutcome = OrderAttempt &
   (
-    | { readonly type: 'issued'; readonly issued: Issued }
+    | { readonly type: 'issued'; readonly issued: IssuedCertificate }
     | { readonly type: 'failed'; readonly order: CertificateOrder }
   );
 
@@ -79,8 +79,8 @@ export type Outcome = Attempt &
  * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
-export function recordFor(
-  outcome: Outcome,
+export function routeForOutcome(
+  outcome: OrderOutcome,
   { routes, credentials }: Pick<ClusterSnapshot, 'routes' | 'credentials'>,
   certificates: string,
 ): RouteHost | null {

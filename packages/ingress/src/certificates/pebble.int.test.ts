@@ -15,7 +15,7 @@ import { createKey, issueThrowawayRoot } from '@muster/trust';
 import { thumbprintOf } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
 import { answersChallenge } from './create-issuers.ts';
-import type { Issued } from './issuers.ts';
+import type { IssuedCertificate } from './issuers.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'muster-pebble-'));
 const accountKey = createKey();
@@ -32,7 +32,7 @@ const env = {
   PEBBLE_AUTHZREUSE: '100',
 };
 let httpPort: number;
-let order: (host: string) => Promise<Issued>;
+let order: (host: string) => Promise<IssuedCertificate>;
 
 /** Returns the address at which the program listens. It tries another port if one was taken. */
 async function start(program: string, argsFor: (address: string) => string[]): Promise<string> {

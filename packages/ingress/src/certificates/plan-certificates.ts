@@ -1,9 +1,9 @@
 import type { ClusterSnapshot } from '@muster/core';
 import { certificateFinder, proxyCredentials } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
-import { certificateSourceOf, needOf } from './needs.ts';
-import type { Need } from './needs.ts';
-import { correctedOrder } from './orders.ts';
+import { certificateSourceOf, renewalUrgencyOf } from './renewal-urgency.ts';
+import type { RenewalUrgency } from './renewal-urgency.ts';
+import { clampRetryTime } from './orders.ts';
 
 type Records = Pick<ClusterSnapshot, 'routes' | 'credentials' | 'acme' | 'proxies' | 'machines'>;
 
@@ -15,7 +15,7 @@ interface Proxy {
 interface HostNeed {
   readonly route: RouteHost;
   readonly source: string | null;
-  readonly need: Need | null;
+  readonly need: RenewalUrgency | null;
 }
 
 export interface CertificatePlan {
@@ -30,7 +30,7 @@ export interface CertificatePlan {
 }
 
 /** The priority of needs. Optional renewals go first, as they run only while others are pending. */
-const ranks: readonly (Need | null)[] = ['missing', 'optional', 'urgent', 'due'];
+const ranks: readonly (RenewalUrgency | null)[] = ['missing', 'optional', 'urgent', 'due'];
 
 /** @param now - in ms since the epoch */
 export function planCertificates(records: Records, proxy: Proxy, now: number): CertificatePlan {
@@ -49,7 +49,7 @@ export function planCertificates(records: Records, proxy: Proxy, now: number): C
     return answering === 'all' || (answering === 'some' && need === 'urgent');
   });
   const renews = possible.some(({ need }) => need === 'due' || need === 'urgent');
-  const chosen = possible.filter(({ need }) => renews || need !== 'optional').sort(byTurn);
+  const chosen = possible.filter(({ need }) => renews || need !== 'optional').sort(byPriority);
   const isAcme = ({ source }: HostNeed): boolean => source !== 'internal';
   return {
     corrections,
@@ -70,7 +70,7 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
     return {
       route,
       source,
-      need: source === null ? null : needOf({ served, issued }, source, now),
+      need: source === null ? null : renewalUrgencyOf({ served, issued }, source, now),
     };
   });
 }
@@ -82,7 +82,7 @@ function fittingOrder(
 ): CertificateOrder | undefined {
   if (order === undefined || (need === null && now >= order.nextAt)) return undefined;
   if (source !== null && (order.source ?? source) !== source) return undefined;
-  return correctedOrder(order, now) ?? order;
+  return clampRetryTime(order, now) ?? order;
 }
 
 /** Tells how many entry machines can answer challenges. One without a report counts as unable. */
@@ -100,7 +100,7 @@ function answeringProxies(
 }
 
 /** Sorts hosts without a failed order first, and the others by their retry time. */
-function byTurn(a: HostNeed, b: HostNeed): number {
+function byPriority(a: HostNeed, b: HostNeed): number {
   return (
     (a.route.order?.nextAt ?? 0) - (b.route.order?.nextAt ?? 0) ||
     ranks.indexOf(a.need) - ranks.indexOf(b.need) ||

@@ -1,4 +1,4 @@
-import { enabledServers, holdServer } from './tables.ts';
+import { enabledServers, holdServerName } from './tables.ts';
 import type { ProxyTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
@@ -54,16 +54,16 @@ export function commandText(command: ProxyCommand): string {
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
-export const inspectionText = 'show servers state;show acl #1;show info';
+export const inspectCommand = 'show servers state;show acl #1;show info';
 
 /** Parses the response to `inspectCommand`. Null if it is truncated or from a foreign HAProxy. */
-export function parseInspection(answer: string): RunningProxy | null {
+export function parseInspectResponse(answer: string): RunningProxy | null {
   const hash = /^description: (\w+)\n/im.exec(answer)?.[1];
   if (hash === undefined) return null;
   const backends = new Map<string, Map<string, boolean>>();
   const rows = answer.matchAll(/^\d+ ((?:host|path):\S+) \d+ (\S+) \S+ \d+ (\d+) /gm);
   for (const [, backend = '', server = '', adminState] of rows) {
-    if (server !== holdServer && !/^[\da-f:.]+:\d+$/.test(server)) continue;
+    if (server !== holdServerName && !/^[\da-f:.]+:\d+$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     // The lowest bit of srv_admin_state stands for maintenance.
     backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));

@@ -7,11 +7,11 @@ import {
   routePathProblem,
 } from '@muster/core/routes';
 import type { RoutePath } from '@muster/core/routes';
-import { backendOf, enabledServers, holdServer } from './tables.ts';
+import { backendOf, enabledServers, holdServerName } from './tables.ts';
 import type { ProxyTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
-export interface ProxyValue {
+export interface ProxyCredential {
   readonly name: string;
   readonly revision: Revision;
   /** The text of the directives. It is absent for a certificate, which has a file of its own. */
@@ -21,7 +21,7 @@ export interface ProxyValue {
 export interface ServedHost {
   readonly host: string;
   readonly paths: readonly RoutePath[];
-  readonly certificate: ProxyValue | null;
+  readonly certificate: ProxyCredential | null;
   /** The host responds with 503, as its directives, which may restrict access, are not loaded. */
   readonly isClosed: boolean;
 }
@@ -29,14 +29,14 @@ export interface ServedHost {
 /** The part of HAProxy's configuration that only a reload can change: all but the server tables. */
 export interface ProxyStructure {
   readonly hosts: readonly ServedHost[];
-  readonly directives: readonly ProxyValue[];
+  readonly directives: readonly ProxyCredential[];
   readonly thumbprint: string | null;
   /** True while a new proxy has not yet loaded all its credentials. It then reports "not ready". */
   readonly isPartial: boolean;
 }
 
 /** The settings in HAProxy's configuration that depend on the machine. */
-export interface ProxySite {
+export interface ProxyMachineSettings {
   /** The directory of the certificate files and of their `crt-list`. */
   readonly certificates: string;
   /** The directory of HAProxy's sockets. */
@@ -46,7 +46,7 @@ export interface ProxySite {
   readonly httpsPort: number;
 }
 
-const anySite: ProxySite = {
+const anySite: ProxyMachineSettings = {
   certificates: '',
   runtime: '',
   addresses: [''],
@@ -64,12 +64,16 @@ export function structureHash(structure: ProxyStructure): string {
   return hash;
 }
 
-export function proxyFile(structure: ProxyStructure, tables: ProxyTables, site: ProxySite): string {
+export function proxyFile(
+  structure: ProxyStructure,
+  tables: ProxyTables,
+  site: ProxyMachineSettings,
+): string {
   return sections(structure, tables, site, structureHash(structure));
 }
 
 /** Each revision gets its own file, so that a new one leaves the current configuration intact. */
-export function certificateFile({ name, revision }: ProxyValue): string {
+export function certificateFile({ name, revision }: ProxyCredential): string {
   return `${digest(name)}-${revision}.pem`;
 }
 
@@ -103,7 +107,7 @@ function longestFirst(paths: readonly RoutePath[]): RoutePath[] {
 function sections(
   structure: ProxyStructure,
   tables: ProxyTables,
-  site: ProxySite,
+  site: ProxyMachineSettings,
   hash: string,
 ): string {
   const hosts = validHosts(structure);
@@ -193,7 +197,7 @@ const defaults = [
   'srvtcpka-cnt 3',
 ];
 
-function binds(structure: ProxyStructure, site: ProxySite): Line[] {
+function binds(structure: ProxyStructure, site: ProxyMachineSettings): Line[] {
   const bind = (port: number): string =>
     `bind ${site.addresses.map((address) => `${address}:${port}`).join(',')} v6only`;
   const { file, text } = certificateList(structure);
@@ -280,8 +284,8 @@ function backends(served: ServedHost, tables: ProxyTables, directives: Line): st
     return section(`backend ${name}`, [
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && answer(503, 'The directives of this host are not loaded.'),
-      ...[...enabled].map((server) => server !== holdServer && `server ${server} ${server}`),
-      `server ${holdServer} 127.0.0.1:1 backup${enabled.has(holdServer) ? '' : ' disabled'}`,
+      ...[...enabled].map((server) => server !== holdServerName && `server ${server} ${server}`),
+      `server ${holdServerName} 127.0.0.1:1 backup${enabled.has(holdServerName) ? '' : ' disabled'}`,
       directives && withDynamicCookie(directives, host),
     ]);
   });

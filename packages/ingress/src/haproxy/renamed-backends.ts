@@ -11,7 +11,7 @@ import type { ProxyTable, ProxyTables } from './tables.ts';
  * units. Any other path gets the table of the route that now covers it.
  * @param before - the last result
  */
-export function withHeirs(
+export function withRemovedPathTables(
   tables: ProxyTables,
   before: ProxyTables,
   loaded: ProxyStructure,
@@ -27,8 +27,10 @@ export function withHeirs(
     for (const lost of without(paths, wanted)) {
       const old = before[backend(lost)];
       const added = without(wanted, paths);
-      const tableOf = (heir: RoutePath | undefined): ProxyTable | undefined =>
-        heir === undefined || (lost.isPlain && !heir.isPlain) ? undefined : tables[backend(heir)];
+      const tableOf = (renamed: RoutePath | undefined): ProxyTable | undefined =>
+        renamed === undefined || (lost.isPlain && !renamed.isPlain)
+          ? undefined
+          : tables[backend(renamed)];
       const [wider] = wanted
         .filter((each) => covers(each, lost))
         .sort((a, b) => b.path.length - a.path.length);

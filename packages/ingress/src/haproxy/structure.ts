@@ -1,7 +1,7 @@
 import type { Credential, Revision, WatchedSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { certificateFinder, isProxyCredential, proxyCredentials } from '@muster/core/routes';
-import type { ProxyStructure, ProxyValue, ServedHost } from './config-file.ts';
+import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
 
 export interface StructureRecords {
   readonly routes: WatchedSnapshot<RouteHost>;
@@ -14,7 +14,7 @@ export interface WantedStructure extends Pick<ProxyStructure, 'directives' | 'th
   readonly hosts: readonly Omit<ServedHost, 'isClosed'>[];
 }
 
-export function isDirective(name: string): boolean {
+export function isDirectiveCredential(name: string): boolean {
   return name.startsWith(proxyCredentials.directives);
 }
 
@@ -30,7 +30,7 @@ export function wantedStructure(
 ): WantedStructure {
   const find = certificateFinder(credentials.records, now);
   const before = new Map(present.hosts.map(({ host, certificate }) => [host, certificate]));
-  const certificateOf = (host: string): ProxyValue | null => {
+  const certificateOf = (host: string): ProxyCredential | null => {
     const [old, found] = [before.get(host), find(host)];
     return old && isUnknown(credentials, old.name) ? old : found && valueOf(found);
   };
@@ -42,7 +42,9 @@ export function wantedStructure(
     .map(({ host, paths }) => ({ host, paths, certificate: certificateOf(host) }))
     .sort((a, b) => (a.host < b.host ? -1 : 1));
   const directives = [
-    ...[...credentials.records.values()].filter(({ name }) => isDirective(name)).map(valueOf),
+    ...[...credentials.records.values()]
+      .filter(({ name }) => isDirectiveCredential(name))
+      .map(valueOf),
     ...present.directives.filter(({ name }) => isUnknown(credentials, name)),
   ].sort(byName);
   const [account] = acme.records.values();
@@ -61,19 +63,22 @@ export function structureRevision({ routes, credentials }: StructureRecords): Re
 }
 
 /** Returns the certificates and directives of a structure by their names. */
-export function valuesIn({ hosts, directives }: WantedStructure): Map<string, ProxyValue> {
+export function credentialsIn({
+  hosts,
+  directives,
+}: WantedStructure): Map<string, ProxyCredential> {
   const values = [...hosts.flatMap(({ certificate }) => certificate ?? []), ...directives];
   return new Map(values.map((value) => [value.name, value]));
 }
 
 /** Builds the structure from the available credentials. An old certificate stays until replaced. */
-export function structureWith(
+export function structureWithCredentials(
   wanted: WantedStructure,
   present: ProxyStructure,
-  values: ReadonlyMap<string, ProxyValue>,
+  values: ReadonlyMap<string, ProxyCredential>,
 ): ProxyStructure {
   const before = new Map(present.hosts.map((each) => [each.host, each]));
-  const [wants, had] = [valuesIn(wanted), valuesIn(present)];
+  const [wants, had] = [credentialsIn(wanted), credentialsIn(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {
     const old = before.get(host);
     const own = proxyCredentials.directives + host;
@@ -87,7 +92,9 @@ export function structureWith(
       isClosed: wants.has(own) && !values.has(own) && !wasServedWithout,
     };
   });
-  const directives = [...values.values()].filter(({ name }) => isDirective(name)).sort(byName);
+  const directives = [...values.values()]
+    .filter(({ name }) => isDirectiveCredential(name))
+    .sort(byName);
   return { hosts, directives, thumbprint: wanted.thumbprint, isPartial: present.isPartial };
 }
 
@@ -95,10 +102,10 @@ function isUnknown({ records, unreadable }: WatchedSnapshot<unknown>, key: strin
   return !records.has(key) && unreadable.includes(key);
 }
 
-function valueOf({ name, modRevision }: Credential): ProxyValue {
+function valueOf({ name, modRevision }: Credential): ProxyCredential {
   return { name, revision: modRevision };
 }
 
-function byName(a: ProxyValue, b: ProxyValue): number {
+function byName(a: ProxyCredential, b: ProxyCredential): number {
   return a.name < b.name ? -1 : 1;
 }

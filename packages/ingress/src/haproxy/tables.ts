@@ -17,10 +17,10 @@ export interface ProxyTable {
 export type ProxyTables = Readonly<Record<string, ProxyTable>>;
 
 /** Requests wait this long for a route to get a server. */
-export const holdMs = 60_000;
+export const requestHoldMs = 60_000;
 
 /** The name of a backup server that refuses connections, so that HAProxy keeps trying. */
-export const holdServer = 'hold';
+export const holdServerName = 'hold';
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
 export function backendOf(key: string): string {
@@ -30,14 +30,17 @@ export function backendOf(key: string): string {
 }
 
 /** Returns a server's name, which is also its address. The port follows the last colon. */
-export function serverName({ ip, port }: Pick<ProxyServer, 'ip' | 'port'>): string {
+export function backendServerName({ ip, port }: Pick<ProxyServer, 'ip' | 'port'>): string {
   return `${ip.includes(':') ? new URL(`http://[${ip}]`).hostname.slice(1, -1) : ip}:${port}`;
 }
 
 /** Returns the names of the servers that have to be enabled, each of them once. */
 export function enabledServers(table: ProxyTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
-  return new Set([...table.servers.map(serverName), ...(table.holds ? [holdServer] : [])]);
+  return new Set([
+    ...table.servers.map(backendServerName),
+    ...(table.holds ? [holdServerName] : []),
+  ]);
 }
 
 /**

@@ -1,12 +1,16 @@
 import { messageOf, withTimeout } from '@muster/core';
-import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
+import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
 import { certificateFile, structureHash } from '../haproxy/config-file.ts';
-import { isDirective, structureWith, valuesIn } from '../haproxy/structure.ts';
+import {
+  credentialsIn,
+  isDirectiveCredential,
+  structureWithCredentials,
+} from '../haproxy/structure.ts';
 import type { WantedStructure } from '../haproxy/structure.ts';
-import type { Refusal, StoredProxy } from './proxy-host.ts';
-import type { ProxyParts } from './proxy-state.ts';
+import type { RefusedCredential, StoredProxy } from './proxy-host.ts';
+import type { ProxyDependencies } from './proxy-state.ts';
 
-export interface Question {
+export interface StructureRequest {
   readonly wanted: WantedStructure;
   /** How many directives may change. */
   readonly directives: 'none' | 'one' | 'all';
@@ -14,32 +18,32 @@ export interface Question {
   readonly runs: string | null;
 }
 
-export interface Choice {
+export interface StructureChoice {
   /** A structure that has passed `haproxy -c`, and whose certificates are on disk. */
   readonly structure: ProxyStructure;
-  readonly refused: readonly Refusal[];
+  readonly refused: readonly RefusedCredential[];
   /** The wanted credentials that are neither in the structure nor rejected. */
-  readonly deferred: readonly ProxyValue[];
+  readonly deferred: readonly ProxyCredential[];
   /** Why a credential could not be fetched, or null. */
   readonly problem: string | null;
 }
 
 const fetchesAtOnce = 8;
-const fetchMs = 15_000;
+const fetchTimeoutMs = 15_000;
 
 /** Returns as much of the wanted structure as can be fetched, and as HAProxy's check accepts. */
 export async function chooseStructure(
-  parts: ProxyParts,
-  question: Question,
+  parts: ProxyDependencies,
+  question: StructureRequest,
   stored: StoredProxy,
   signal: AbortSignal,
-): Promise<Choice> {
+): Promise<StructureChoice> {
   const { wanted, directives, runs } = question;
   const onDisk = await parts.host.certificates();
-  const wants = valuesIn(wanted);
+  const wants = credentialsIn(wanted);
   const has = new Map(
-    [...valuesIn(stored.structure)].filter(
-      ([name, value]) => isDirective(name) || onDisk.has(certificateFile(value)),
+    [...credentialsIn(stored.structure)].filter(
+      ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFile(value)),
     ),
   );
   const failed = stored.refused.filter(
@@ -48,14 +52,15 @@ export async function chooseStructure(
   const mayChange = (name: string): boolean =>
     has.get(name)?.revision !== wants.get(name)?.revision &&
     !failed.some(({ credential }) => credential === name) &&
-    (directives !== 'none' || !isDirective(name));
+    (directives !== 'none' || !isDirectiveCredential(name));
   const missing = [...wants.values()].filter(({ name }) => mayChange(name));
   const { changes, problem } = await fetchAll(parts, missing, onDisk, signal);
   for (const name of has.keys())
-    if (isDirective(name) && !wants.has(name) && mayChange(name)) changes.push([name, null]);
+    if (isDirectiveCredential(name) && !wants.has(name) && mayChange(name))
+      changes.push([name, null]);
   const verdicts = new Map<string | null, string | null>([[runs, null]]);
   const admission = new ValueAdmission(has, async (values) => {
-    const candidate = structureWith(wanted, stored.structure, values);
+    const candidate = structureWithCredentials(wanted, stored.structure, values);
     const hash = structureHash(candidate);
     if (!verdicts.has(hash)) verdicts.set(hash, await parts.host.check(candidate, signal));
     return verdicts.get(hash) ?? null;
@@ -71,16 +76,20 @@ export async function chooseStructure(
       !refused.some(({ credential }) => credential === name),
   );
   const isPartial = stored.structure.isPartial && deferred.length > 0;
-  const structure = { ...structureWith(wanted, stored.structure, admission.values), isPartial };
+  const structure = {
+    ...structureWithCredentials(wanted, stored.structure, admission.values),
+    isPartial,
+  };
   return { structure, refused, deferred, problem };
 }
 
 async function admit(
   admission: ValueAdmission,
   changes: readonly ValueChange[],
-  directives: Question['directives'],
+  directives: StructureRequest['directives'],
 ): Promise<void> {
-  const single = directives === 'one' ? changes.filter(([name]) => isDirective(name)) : [];
+  const single =
+    directives === 'one' ? changes.filter(([name]) => isDirectiveCredential(name)) : [];
   const together = changes.filter((change) => !single.includes(change));
   if ((await admission.take(together)) !== null) {
     // Recheck the old credentials too: one may name a removed host, or HAProxy was upgraded.
@@ -102,24 +111,24 @@ async function admit(
 }
 
 async function fetchAll(
-  { fetch, host, clock }: ProxyParts,
-  values: readonly ProxyValue[],
+  { fetch, host, clock }: ProxyDependencies,
+  values: readonly ProxyCredential[],
   onDisk: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<{ changes: ValueChange[]; problem: string | null }> {
   const changes: ValueChange[] = [];
   const problems: string[] = [];
-  const fetchOne = async (value: ProxyValue): Promise<ValueChange[]> => {
+  const fetchOne = async (value: ProxyCredential): Promise<ValueChange[]> => {
     const { name, revision } = value;
     if (onDisk.has(certificateFile(value))) return [[name, value]];
     try {
       const fetching = fetch(name).then((found) => ({ found }));
-      const response = await withTimeout(fetching, fetchMs, clock, signal);
+      const response = await withTimeout(fetching, fetchTimeoutMs, clock, signal);
       if (response === null) throw new Error('no server answers');
       const { found } = response;
       // The credential has changed meanwhile. The watch will trigger another pass.
       if (found?.revision !== revision) return [];
-      if (isDirective(name))
+      if (isDirectiveCredential(name))
         return [[name, { name, revision, text: Buffer.from(found.value).toString() }]];
       await host.addCertificate(certificateFile(value), found.value);
       return [[name, value]];
@@ -137,9 +146,9 @@ async function fetchAll(
 }
 
 /** A new value for a credential, or null for its removal. */
-type ValueChange = readonly [name: string, value: ProxyValue | null];
+type ValueChange = readonly [name: string, value: ProxyCredential | null];
 
-type Values = ReadonlyMap<string, ProxyValue>;
+type Values = ReadonlyMap<string, ProxyCredential>;
 
 /** The most rejected changes among which to search for a set that is valid only as a whole. */
 const maxEntangled = 8;

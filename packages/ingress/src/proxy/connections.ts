@@ -1,6 +1,6 @@
 import { endianness } from 'node:os';
 import { readFileIfPresent } from '@muster/host';
-import { serverName } from '../haproxy/tables.ts';
+import { backendServerName } from '../haproxy/tables.ts';
 
 interface Endpoint {
   readonly ip: string;
@@ -15,13 +15,13 @@ interface TcpSocket {
 }
 
 /** Returns each address, as `IP:PORT`, to which a process of this user has a TCP connection. */
-export async function connectionsOf(user: number): Promise<ReadonlySet<string>> {
+export async function remoteAddressesOfUser(user: number): Promise<ReadonlySet<string>> {
   const open = (await readSockets()).filter(({ uid, isListening }) => uid === user && !isListening);
-  return new Set(open.map(({ remote }) => serverName(endpointOf(remote))));
+  return new Set(open.map(({ remote }) => backendServerName(endpointOf(remote))));
 }
 
 /** Returns the addresses on which other users listen. */
-export async function listenersBesides(user: number): Promise<Endpoint[]> {
+export async function listenersOfOtherUsers(user: number): Promise<Endpoint[]> {
   const others = (await readSockets()).filter(
     ({ uid, isListening }) => uid !== user && isListening,
   );

@@ -1,7 +1,7 @@
 import { proxyCredentials } from '@muster/core/routes';
 import { runProgram } from '@muster/systemd';
-import type { ProxyStructure, ProxyValue } from '../haproxy/config-file.ts';
-import { listenersBesides } from './connections.ts';
+import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
+import { listenersOfOtherUsers } from './connections.ts';
 
 export interface ProxyUser {
   readonly uid: number;
@@ -14,7 +14,7 @@ interface Refusal {
   readonly line: number;
 }
 
-const checkMs = 120_000;
+const checkTimeoutMs = 120_000;
 const maxMessageLength = 300;
 
 /** Returns the ids of the user `haproxy`, or musterd's own if it does not run as root. */
@@ -28,14 +28,14 @@ export async function findProxyUser(): Promise<ProxyUser> {
 }
 
 /** Runs `haproxy -c` as the proxy's user, because a directive can read files and run Lua. */
-export async function checkFile(
+export async function runHaproxyCheck(
   program: string,
   path: string,
   user: ProxyUser,
   signal: AbortSignal,
 ): Promise<Refusal | null> {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
-  const options = { ...user, env, cwd: '/', timeoutMs: checkMs, signal };
+  const options = { ...user, env, cwd: '/', timeoutMs: checkTimeoutMs, signal };
   const result = await runProgram([program, '-c', '-f', path], options);
   const { status, errorCode, stderr } = result;
   if (status === 0) return null;
@@ -43,13 +43,13 @@ export async function checkFile(
   if (result.signal === 'SIGKILL') throw new Error('haproxy -c was killed, or took too long');
   if (errorCode !== null) throw new Error(`cannot run haproxy (${errorCode})`);
   return {
-    message: firstAlert(stderr) ?? `haproxy -c has ended with ${result.signal ?? status}`,
+    message: firstHaproxyAlert(stderr) ?? `haproxy -c has ended with ${result.signal ?? status}`,
     line: Number(/^\[ALERT\](?:.*?\.cfg:(\d+)\])?/m.exec(stderr)?.[1] ?? 0),
   };
 }
 
 /** Returns HAProxy's first error message, without paths and without text that may be a key. */
-export function firstAlert(output: string): string | null {
+export function firstHaproxyAlert(output: string): string | null {
   const alert = /^\[ALERT\] +\(\d+\) : (?:config : )?(.+(?:(?<= : ?)\n +.+)?)/m.exec(output)?.[1];
   if (alert === undefined) return null;
   return alert
@@ -75,7 +75,10 @@ const keywords = new RegExp(
  * Redacts an error of HAProxy for all readers of the API. Any word of a directive may be a
  * password, even the first of a line, so only known keywords are left visible.
  */
-export function withoutValues(message: string, directives: readonly ProxyValue[]): string {
+export function redactDirectiveValues(
+  message: string,
+  directives: readonly ProxyCredential[],
+): string {
   const word = /[\p{L}\d_-]+/gu;
   const values = new Set(
     directives.flatMap(({ text = '' }) => {
@@ -96,7 +99,11 @@ export function withoutValues(message: string, directives: readonly ProxyValue[]
 }
 
 /** Maps a line of the file to a credential and its line, since redacted errors hide most words. */
-export function placeOf(line: number, file: string, directives: readonly ProxyValue[]): string {
+export function describeDirectiveLine(
+  line: number,
+  file: string,
+  directives: readonly ProxyCredential[],
+): string {
   const lines = trimmedLines(file);
   for (const { name, text = '' } of directives) {
     const own = trimmedLines(text);
@@ -113,7 +120,7 @@ function trimmedLines(text: string): string[] {
 }
 
 /** Returns why directives would do harm that `haproxy -c` does not see, or null. */
-export async function unseenProblem(
+export async function findRuntimeProblem(
   { directives }: ProxyStructure,
   user: ProxyUser,
 ): Promise<string | null> {
@@ -125,7 +132,7 @@ export async function unseenProblem(
     for (const [, address = '', digits] of text.matchAll(
       /^[ \t]*bind[ \t]+([\d.]*|\*|::|\[::\]):(\d+)(?!\S)/gm,
     )) {
-      const isTaken = (await listenersBesides(user.uid)).some(
+      const isTaken = (await listenersOfOtherUsers(user.uid)).some(
         ({ ip, port }) =>
           port === Number(digits) && (ip === address || isWildcard(ip) || isWildcard(address)),
       );

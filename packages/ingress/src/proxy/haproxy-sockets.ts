@@ -2,28 +2,31 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
-import { commandText, inspectionText, parseInspection } from '../haproxy/commands.ts';
+import { commandText, inspectCommand, parseInspectResponse } from '../haproxy/commands.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
-import { firstAlert } from './haproxy-check.ts';
+import { firstHaproxyAlert } from './haproxy-check.ts';
 
-const answerMs = 5_000;
-const reloadMs = 120_000;
+const responseTimeoutMs = 5_000;
+const reloadTimeoutMs = 120_000;
 /** A line has to fit into HAProxy's buffer of 16 kB. */
 const commandsPerLine = 40;
 
 /** @param runtime - the directory of the sockets */
-export async function inspect(runtime: string): Promise<RunningProxy | null> {
+export async function inspectHaproxy(runtime: string): Promise<RunningProxy | null> {
   const path = join(runtime, 'admin.sock');
   // Retry, because a worker that is exiting may truncate its response.
   for (let attempt = 0; attempt < 3; attempt++) {
-    const answer = await ask(path, inspectionText);
-    const running = parseInspection(answer ?? '');
-    if (answer === null || running !== null) return running;
+    const response = await ask(path, inspectCommand);
+    const running = parseInspectResponse(response ?? '');
+    if (response === null || running !== null) return running;
   }
   throw new Error(`the HAProxy at ${path} does not run with the file of musterd`);
 }
 
-export async function send(runtime: string, commands: readonly ProxyCommand[]): Promise<void> {
+export async function sendHaproxyCommands(
+  runtime: string,
+  commands: readonly ProxyCommand[],
+): Promise<void> {
   for (let at = 0; at < commands.length; at += commandsPerLine) {
     const line = commands
       .slice(at, at + commandsPerLine)
@@ -37,14 +40,14 @@ export async function send(runtime: string, commands: readonly ProxyCommand[]): 
  * Reloads HAProxy, and returns an error message or null. HAProxy 2.6 does not respond to `reload`,
  * so the outcome is read from the master's counters.
  */
-export async function reload(
+export async function reloadHaproxy(
   runtime: string,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<string | null> {
   const path = join(runtime, 'master.sock');
   const askMaster = async (line: string): Promise<string> =>
-    (await ask(path, line, reloadMs, signal)) ?? '';
+    (await ask(path, line, reloadTimeoutMs, signal)) ?? '';
   const counters = async (): Promise<string[]> =>
     /^(\d+) +master +(\d+) \[failed: (\d+)\]/m.exec(await askMaster('show proc'))?.slice(1) ?? [];
   let [pid, reloads] = await counters();
@@ -63,7 +66,7 @@ export async function reload(
     if (pidNow !== undefined && reloadsNow !== reloads) {
       if (failures === '0') return null;
       return (
-        firstAlert(output) ??
+        firstHaproxyAlert(output) ??
         'the reload has failed, as when a port is in use; see the journal of the proxy'
       );
     }
@@ -76,16 +79,16 @@ export async function reload(
 function ask(
   path: string,
   line: string,
-  limitMs = answerMs,
+  timeoutMs = responseTimeoutMs,
   signal?: AbortSignal,
 ): Promise<string | null> {
   return new Promise((resolve, reject) => {
-    let answer = '';
+    let response = '';
     const socket = connect(path, () => socket.end(`${line}\n`));
     const giveUp = (): void => void socket.destroy();
     signal?.addEventListener('abort', giveUp);
-    socket.setEncoding('utf8').on('data', (chunk: string) => (answer += chunk));
-    socket.setTimeout(limitMs, () => {
+    socket.setEncoding('utf8').on('data', (chunk: string) => (response += chunk));
+    socket.setTimeout(timeoutMs, () => {
       reject(new Error(`HAProxy does not answer at ${path}`));
       giveUp();
     });
@@ -97,7 +100,7 @@ function ask(
     });
     socket.on('close', () => {
       signal?.removeEventListener('abort', giveUp);
-      resolve(answer);
+      resolve(response);
     });
   });
 }

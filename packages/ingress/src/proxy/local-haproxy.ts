@@ -6,20 +6,20 @@ import type { Clock } from '@muster/core';
 import type { Config } from '@muster/host';
 import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 import { certificateFile, certificateList, proxyFile } from '../haproxy/config-file.ts';
-import { valuesIn } from '../haproxy/structure.ts';
+import { credentialsIn } from '../haproxy/structure.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
-import type { ProxySite, ProxyStructure } from '../haproxy/config-file.ts';
+import type { ProxyMachineSettings, ProxyStructure } from '../haproxy/config-file.ts';
 import type { ProxyTables } from '../haproxy/tables.ts';
-import { connectionsOf } from './connections.ts';
+import { remoteAddressesOfUser } from './connections.ts';
 import {
-  checkFile,
+  describeDirectiveLine,
   findProxyUser,
-  placeOf,
-  unseenProblem,
-  withoutValues,
+  findRuntimeProblem,
+  redactDirectiveValues,
+  runHaproxyCheck,
 } from './haproxy-check.ts';
 import type { ProxyUser } from './haproxy-check.ts';
-import { inspect, reload, send } from './haproxy-sockets.ts';
+import { inspectHaproxy, reloadHaproxy, sendHaproxyCommands } from './haproxy-sockets.ts';
 import type { ProxyHost, StoredProxy } from './proxy-host.ts';
 
 interface LocalOptions {
@@ -28,7 +28,7 @@ interface LocalOptions {
   /** Defaults to the system's `haproxy`. */
   readonly program?: string;
   /** Defaults to ports 80 and 443 on all addresses. */
-  readonly listen?: Pick<ProxySite, 'addresses' | 'httpPort' | 'httpsPort'>;
+  readonly listen?: Pick<ProxyMachineSettings, 'addresses' | 'httpPort' | 'httpsPort'>;
 }
 
 /**
@@ -77,7 +77,7 @@ export class LocalHaproxy implements ProxyHost {
   }
 
   async prune(structure: ProxyStructure): Promise<void> {
-    const used = new Set([...valuesIn(structure).values()].map(certificateFile));
+    const used = new Set([...credentialsIn(structure).values()].map(certificateFile));
     used.add(certificateList(structure).file);
     for (const file of await this.certificates())
       if (!used.has(file)) await rm(join(this.#certificates, file), { force: true });
@@ -95,30 +95,33 @@ export class LocalHaproxy implements ProxyHost {
     const text = await this.#textOf(structure, {});
     await this.#write(path, text);
     try {
-      const refusal = await checkFile(program, path, user, signal);
-      if (refusal === null) return await unseenProblem(structure, user);
+      const refusal = await runHaproxyCheck(program, path, user, signal);
+      if (refusal === null) return await findRuntimeProblem(structure, user);
       const { directives } = structure;
-      return withoutValues(refusal.message, directives) + placeOf(refusal.line, text, directives);
+      return (
+        redactDirectiveValues(refusal.message, directives) +
+        describeDirectiveLine(refusal.line, text, directives)
+      );
     } finally {
       await rm(path, { force: true });
     }
   }
 
   async reload(signal: AbortSignal): Promise<string | null> {
-    const message = await reload(this.#runtime, this.#options.clock, signal);
-    return message && withoutValues(message, (await this.load())?.trial?.directives ?? []);
+    const message = await reloadHaproxy(this.#runtime, this.#options.clock, signal);
+    return message && redactDirectiveValues(message, (await this.load())?.trial?.directives ?? []);
   }
 
   inspect(): Promise<RunningProxy | null> {
-    return inspect(this.#runtime);
+    return inspectHaproxy(this.#runtime);
   }
 
   send(commands: readonly ProxyCommand[]): Promise<void> {
-    return send(this.#runtime, commands);
+    return sendHaproxyCommands(this.#runtime, commands);
   }
 
   async connections(): Promise<ReadonlySet<string>> {
-    return connectionsOf((await this.#user()).uid);
+    return remoteAddressesOfUser((await this.#user()).uid);
   }
 
   async #user(): Promise<ProxyUser> {

@@ -3,7 +3,7 @@ import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
 import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
 import type { ProxyStructure } from '../haproxy/config-file.ts';
 
-export interface Refusal {
+export interface RefusedCredential {
   readonly credential: string;
   readonly message: string;
   /** The revision that passed the check but made a reload fail. It is not tried again. */
@@ -20,7 +20,7 @@ export interface StoredProxy {
   readonly draining: readonly ProxyServer[];
   /** The etcd revision up to which routes and credentials are loaded, as in `ProxyReport`. */
   readonly revision: Revision;
-  readonly refused: readonly Refusal[];
+  readonly refused: readonly RefusedCredential[];
 }
 
 /** The operations on a machine's HAProxy and its files. Their errors are shown to users. */

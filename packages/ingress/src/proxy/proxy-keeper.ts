@@ -2,15 +2,15 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LocalProxy, ProxyUnit } from '@muster/agent';
 import { messageOf, withTimeout } from '@muster/core';
 import { ProxyState } from './proxy-state.ts';
-import type { ProxyParts } from './proxy-state.ts';
-import { Reporter } from './reporter.ts';
-import { StructureKeeper } from './structure-keeper.ts';
-import { TableKeeper } from './table-keeper.ts';
+import type { ProxyDependencies } from './proxy-state.ts';
+import { ProxyReporter } from './reporter.ts';
+import { StructureController } from './structure-controller.ts';
+import { TableController } from './table-controller.ts';
 
 interface Loops {
   readonly state: ProxyState;
-  readonly tables: TableKeeper;
-  readonly structure: StructureKeeper;
+  readonly tables: TableController;
+  readonly structure: StructureController;
 }
 
 /** How long a start of the proxy waits for etcd's records before it uses the stored file. */
@@ -24,20 +24,20 @@ const retryMs = 2_000;
  * idles.
  */
 export class ProxyKeeper implements LocalProxy {
-  readonly #parts: ProxyParts;
-  #firstLook: Promise<void> | null = null;
+  readonly #parts: ProxyDependencies;
+  #leftoverCheck: Promise<void> | null = null;
   #isWanted = false;
   #unit: ProxyUnit | null = null;
   #loops: Loops | null = null;
   #problem: string | null = null;
   #wake: (() => void) | null = null;
 
-  constructor(parts: ProxyParts) {
+  constructor(parts: ProxyDependencies) {
     this.#parts = parts;
   }
 
   async isPresent(): Promise<boolean> {
-    await (this.#firstLook ??= this.#look());
+    await (this.#leftoverCheck ??= this.#findLeftovers());
     return this.#isWanted;
   }
 
@@ -85,14 +85,14 @@ export class ProxyKeeper implements LocalProxy {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#parts;
     signal.addEventListener('abort', () => this.#wake?.(), { once: true });
-    let hasRemains = await this.isPresent();
+    let hasLeftovers = await this.isPresent();
     while (!signal.aborted) {
-      if (!hasRemains) await this.#until(() => this.#isWanted || signal.aborted);
+      if (!hasLeftovers) await this.#until(() => this.#isWanted || signal.aborted);
       if (signal.aborted) return;
       try {
-        hasRemains = true;
+        hasLeftovers = true;
         if (this.#isWanted) await this.#keep(signal);
-        if (!this.#isWanted) hasRemains = !(await this.#remove(signal));
+        if (!this.#isWanted) hasLeftovers = !(await this.#remove(signal));
       } catch (err) {
         if (this.#problem !== messageOf(err))
           log.warn({ err }, 'cannot look after the proxy, will try again');
@@ -102,7 +102,7 @@ export class ProxyKeeper implements LocalProxy {
     }
   }
 
-  async #look(): Promise<void> {
+  async #findLeftovers(): Promise<void> {
     const { host } = this.#parts;
     const find = async (): Promise<boolean> =>
       (await host.load()) !== null ||
@@ -121,11 +121,11 @@ export class ProxyKeeper implements LocalProxy {
     const state = new ProxyState(parts, await parts.host.load());
     state.running = await parts.host.inspect().catch(() => null);
     state.unit = this.#unit;
-    const reporter = new Reporter(parts, state);
-    const tables: TableKeeper = new TableKeeper(parts, state, reporter, () =>
+    const reporter = new ProxyReporter(parts, state);
+    const tables: TableController = new TableController(parts, state, reporter, () =>
       structure.loop.kick(),
     );
-    const structure = new StructureKeeper(parts, state, tables);
+    const structure = new StructureController(parts, state, tables);
     const unsubscribe = [
       ...[agent, addresses, proxy.routes].map((each) => each.onChange(() => tables.loop.kick())),
       ...[credentials, proxy.routes, proxy.acme].map((each) =>

@@ -15,9 +15,9 @@ import type { ProxyServer } from '../haproxy/tables.ts';
 import type { RunningProxy } from '../haproxy/commands.ts';
 import type { StructureRecords } from '../haproxy/structure.ts';
 import type { ProxyHost, StoredProxy } from './proxy-host.ts';
-import type { Connect } from './reachability.ts';
+import type { ConnectionProbe } from './reachability.ts';
 
-export interface ProxyParts {
+export interface ProxyDependencies {
   readonly host: ProxyHost;
   readonly registry: {
     readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
@@ -27,7 +27,7 @@ export interface ProxyParts {
   };
   readonly fetch: FetchValue;
   /** Tests the connection to a server. If absent, all servers count as reachable. */
-  readonly connect?: Connect;
+  readonly connect?: ConnectionProbe;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -48,12 +48,12 @@ export class ProxyState {
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
   running: RunningProxy | null = null;
   unreachable: readonly ProxyServer[] = [];
-  readonly #parts: ProxyParts;
+  readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
   #stored: StoredProxy;
   readonly #writes = new Mutex();
 
-  constructor(parts: ProxyParts, stored: StoredProxy | null) {
+  constructor(parts: ProxyDependencies, stored: StoredProxy | null) {
     this.#parts = parts;
     this.#stored = stored ?? nothing;
   }

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { Reachability } from './reachability.ts';
+import { ReachabilityProber } from './reachability.ts';
 
 const server = { unit: 'web.service', machine: 'm2', ip: '10.0.0.2', port: 20_000 };
 
@@ -7,7 +7,7 @@ test('a server counts as unreachable from its first failure, or its second after
   const clock = new VirtualClock();
   let [isOpen, attempts] = [false, 0];
   const connect = async (): Promise<boolean> => ((attempts += 1), isOpen);
-  const reachability = new Reachability(clock, connect, () => undefined);
+  const reachability = new ReachabilityProber(clock, connect, () => undefined);
   const lookAfter = async (ms: number): Promise<number> => {
     await clock.advance(ms);
     return reachability.look([server]).length;

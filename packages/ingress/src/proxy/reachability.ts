@@ -1,10 +1,10 @@
 import { connect } from 'node:net';
 import type { Clock } from '@muster/core';
-import { serverName } from '../haproxy/tables.ts';
+import { backendServerName } from '../haproxy/tables.ts';
 import type { ProxyServer } from '../haproxy/tables.ts';
 
 /** Returns whether a TCP connection can be opened. It never rejects. */
-export type Connect = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;
+export type ConnectionProbe = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;
 
 interface Probe {
   /** When the next attempt is due, in boot-clock ms. Infinity while an attempt is running. */
@@ -17,7 +17,7 @@ const healthyMs = 60_000;
 const failingMs = 3_000;
 const maxAtOnce = 100;
 
-export const connectOverTcp: Connect = ({ ip: host, port }) =>
+export const connectOverTcp: ConnectionProbe = ({ ip: host, port }) =>
   new Promise((resolve) => {
     const socket = connect({ host, port, timeout: connectMs }).unref();
     const end = (isOpen: boolean) => (): void => {
@@ -31,13 +31,13 @@ export const connectOverTcp: Connect = ({ ip: host, port }) =>
  * Finds the servers to which this machine cannot connect, as behind a firewall. A copy's own check
  * cannot show that, because it runs on the copy's machine. The result changes no table.
  */
-export class Reachability {
+export class ReachabilityProber {
   readonly #clock: Clock;
-  readonly #connect: Connect;
+  readonly #connect: ConnectionProbe;
   readonly #onChange: () => void;
   #probes = new Map<string, Probe>();
 
-  constructor(clock: Clock, connectTo: Connect, onChange: () => void) {
+  constructor(clock: Clock, connectTo: ConnectionProbe, onChange: () => void) {
     this.#clock = clock;
     this.#connect = connectTo;
     this.#onChange = onChange;
@@ -50,7 +50,7 @@ export class Reachability {
     let begun = 0;
     this.#probes = new Map();
     return servers.filter((server) => {
-      const name = serverName(server);
+      const name = backendServerName(server);
       const probe = before.get(name) ?? { dueAt: now, failures: 1 };
       this.#probes.set(name, probe);
       if (probe.dueAt <= now && begun++ < maxAtOnce) void this.#attempt(server, probe);

@@ -1,17 +1,17 @@
 import { Mutex, withTimeout } from '@muster/core';
 import type { ProxyServer } from '../haproxy/tables.ts';
-import type { ProxyParts, ProxyState } from './proxy-state.ts';
+import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
 
 /** How long a new backend server is delayed at most while its port is recorded in etcd. */
-const patienceMs = 1_000;
+const flushTimeoutMs = 1_000;
 const maxUnreachable = 100;
 
 /**
  * Writes the proxy's status (`proxy/`) and the ports that it uses (`proxied/`) to etcd, one write
  * at a time. The table controller's next pass retries a failed write.
  */
-export class Reporter {
-  readonly #parts: ProxyParts;
+export class ProxyReporter {
+  readonly #parts: ProxyDependencies;
   readonly #state: ProxyState;
   readonly #writes = new Mutex();
   /** The servers that the next write has to list. Null if no write is pending. */
@@ -19,7 +19,7 @@ export class Reporter {
   /** Whether the last write has failed or timed out. */
   isBehind = false;
 
-  constructor(parts: ProxyParts, state: ProxyState) {
+  constructor(parts: ProxyDependencies, state: ProxyState) {
     this.#parts = parts;
     this.#state = state;
   }
@@ -33,7 +33,8 @@ export class Reporter {
   async flush(signal: AbortSignal): Promise<void> {
     if (this.isBehind) return;
     const written = this.#writes.idle().then(() => true);
-    if (!(await withTimeout(written, patienceMs, this.#parts.clock, signal))) this.isBehind = true;
+    if (!(await withTimeout(written, flushTimeoutMs, this.#parts.clock, signal)))
+      this.isBehind = true;
   }
 
   /** Drops the pending write, and resolves when the running one has finished. */

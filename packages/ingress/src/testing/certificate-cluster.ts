@@ -6,7 +6,7 @@ import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry'
 import type { Registry, Store } from '@muster/registry';
 import { sha256 } from '@muster/trust';
 import { CertificateKeeper } from '../certificates/certificate-keeper.ts';
-import type { Issued, Issuers } from '../certificates/issuers.ts';
+import type { IssuedCertificate, Issuers } from '../certificates/issuers.ts';
 
 export const dayMs = 24 * 3600_000;
 export const directory = 'https://ca.test/directory';
@@ -20,7 +20,7 @@ export class CertificateCluster {
   /** Each request to the CA, with the order that was stored then. */
   readonly asked: { host: string; at: number; stored: CertificateOrder | undefined }[] = [];
   /** The CA's answer, which takes two seconds. */
-  answer = (host: string): Issued => this.certificate(host);
+  answer = (host: string): IssuedCertificate => this.certificate(host);
   pathWorks = (): boolean => true;
   /** Called before and after each transaction of a leader. */
   onStep = (_machine: string): void => undefined;
@@ -30,7 +30,7 @@ export class CertificateCluster {
   #keys = 0;
   readonly api = this.#open('api', this.store.connect('api'));
 
-  certificate(host: string, now = this.clock.now()): Issued {
+  certificate(host: string, now = this.clock.now()): IssuedCertificate {
     return { pem: `SECRET of ${host}`, hosts: [host], notBefore: now, notAfter: now + 90 * dayMs };
   }
 

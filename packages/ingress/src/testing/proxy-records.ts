@@ -1,7 +1,7 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
 import type { Address, Credential, WatchedRecords, WatchedSnapshot } from '@muster/core';
 import type { AcmeAccount, ProxyRegistry, RouteHost } from '@muster/core/routes';
-import type { ProxyParts } from '../proxy/proxy-state.ts';
+import type { ProxyDependencies } from '../proxy/proxy-state.ts';
 
 class Records<T> implements WatchedRecords<T> {
   isRead = true;
@@ -43,7 +43,7 @@ export class ProxyRecords {
   /** The listed ports of the one machine that has copies. */
   ports: readonly number[] = [];
 
-  readonly parts: Pick<ProxyParts, 'registry' | 'fetch'> = {
+  readonly parts: Pick<ProxyDependencies, 'registry' | 'fetch'> = {
     fetch: (name) => this.stall.then(() => this.#values.get(name) ?? null),
     registry: {
       addresses: this.addresses,

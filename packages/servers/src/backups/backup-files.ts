@@ -34,13 +34,13 @@ export async function listBackups(state: string): Promise<SavedBackup[]> {
  * last one of each of the last seven days that have any. The current time is not used, so a wrong
  * clock cannot expire them all.
  */
-function surplusOf(backups: readonly SavedBackup[]): SavedBackup[] {
+function expiredBackups(backups: readonly SavedBackup[]): SavedBackup[] {
   const days = new Set<number>();
   return backups.filter(({ savedAt }, position) => {
     const day = Math.floor(savedAt / dayMs);
-    const standsForDay = !days.has(day) && days.size < keep.days;
+    const isLastOfDay = !days.has(day) && days.size < keep.days;
     days.add(day);
-    return position >= keep.last && !standsForDay;
+    return position >= keep.last && !isLastOfDay;
   });
 }
 
@@ -70,7 +70,7 @@ export async function saveBackup(
     await rm(partial, { force: true });
   }
   await syncDirectory(directory);
-  for (const old of surplusOf(await listBackups(state))) await rm(join(directory, old.name));
+  for (const old of expiredBackups(await listBackups(state))) await rm(join(directory, old.name));
   return name;
 }
 

@@ -25,19 +25,19 @@ export interface BackupParts {
   readonly log: Log;
 }
 
-export interface BackupTrees {
+export interface BackupTreeSource {
   /** Ensures that a tree is on this machine's disk, and fetches it from another machine if not. */
   readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
   readonly send: TreeStore['send'];
 }
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
-interface Origin {
+interface SnapshotSource {
   readonly data: MemberData;
   readonly status: MemberStatus;
 }
 
-interface Answer {
+interface EndpointStatus {
   readonly endpoint: string;
   readonly status: MemberStatus;
 }
@@ -46,7 +46,7 @@ interface Answer {
 const logBytes = 128 * 1024 ** 2;
 
 /** Returns how many more free bytes the disk needs to take a copy of the database safely. */
-export async function lackOfRoom(state: string, databaseBytes: number): Promise<number> {
+export async function missingDiskBytes(state: string, databaseBytes: number): Promise<number> {
   const { bavail, bsize } = await statfs(state);
   return Math.max(0, 4 * databaseBytes + logBytes - bavail * bsize);
 }
@@ -55,11 +55,11 @@ export async function lackOfRoom(state: string, databaseBytes: number): Promise<
  * Opens this server's etcd member if it is up to date, or else the member with the newest data.
  * @throws {StoreUnavailableError} if no member responds
  */
-export async function openOrigin(parts: BackupParts): Promise<Origin> {
+export async function openSnapshotSource(parts: BackupParts): Promise<SnapshotSource> {
   const { admin, ownEndpoint } = parts;
   const known = parts.knownRevision() ?? 0;
   const failures: unknown[] = [];
-  const ask = (endpoint: string): Promise<Answer[]> =>
+  const ask = (endpoint: string): Promise<EndpointStatus[]> =>
     admin.maintenance.status(endpoint).then(
       (status) => [{ endpoint, status }],
       (error: unknown) => {
@@ -67,13 +67,13 @@ export async function openOrigin(parts: BackupParts): Promise<Origin> {
         return [];
       },
     );
-  const answers = await ask(ownEndpoint);
-  if (!answers.some(({ status }) => status.leader !== null && status.revision >= known)) {
+  const responses = await ask(ownEndpoint);
+  if (!responses.some(({ status }) => status.leader !== null && status.revision >= known)) {
     const others = admin.store.endpoints.filter((endpoint) => endpoint !== ownEndpoint);
-    answers.push(...(await Promise.all(others.map(ask))).flat());
+    responses.push(...(await Promise.all(others.map(ask))).flat());
   }
-  const hasLeader = ({ status }: Answer): number => Number(status.leader !== null);
-  const [best] = answers.toSorted(
+  const hasLeader = ({ status }: EndpointStatus): number => Number(status.leader !== null);
+  const [best] = responses.toSorted(
     (a, b) => b.status.revision - a.status.revision || hasLeader(b) - hasLeader(a),
   );
   if (best === undefined) {
@@ -85,9 +85,9 @@ export async function openOrigin(parts: BackupParts): Promise<Origin> {
 }
 
 /** Streams a backup without trees. The reader must be fast, as etcd's snapshot stays open. */
-export async function* packWithoutFiles(
+export async function* packBackupWithoutTrees(
   parts: BackupParts,
-  origin: Origin,
+  origin: SnapshotSource,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const manifest = await manifestOf(parts, origin);
@@ -95,9 +95,9 @@ export async function* packWithoutFiles(
 }
 
 /** Returns the function that streams the response body of `GET /v1/backup`. */
-export function backupSource(parts: BackupParts, trees: BackupTrees): BackupSource {
+export function backupSource(parts: BackupParts, trees: BackupTreeSource): BackupSource {
   return async function* (files, signal) {
-    const origin = await openOrigin(parts);
+    const origin = await openSnapshotSource(parts);
     let spool: FileHandle | null = null;
     try {
       let manifest = await manifestOf(parts, origin);
@@ -124,7 +124,10 @@ export function backupSource(parts: BackupParts, trees: BackupTrees): BackupSour
   };
 }
 
-async function manifestOf(parts: BackupParts, { data, status }: Origin): Promise<BackupManifest> {
+async function manifestOf(
+  parts: BackupParts,
+  { data, status }: SnapshotSource,
+): Promise<BackupManifest> {
   return {
     format: backupFormat,
     parts: ['etcd'],
@@ -136,7 +139,7 @@ async function manifestOf(parts: BackupParts, { data, status }: Origin): Promise
   };
 }
 
-async function takeSnapshot({ data }: Origin): Promise<EtcdSnapshot> {
+async function takeSnapshot({ data }: SnapshotSource): Promise<EtcdSnapshot> {
   const { bytes, chunks } = await data.snapshot();
   const mismatch = (): Error =>
     new StoreUnavailableError('the snapshot that etcd has sent is not whole; try again');
@@ -145,7 +148,7 @@ async function takeSnapshot({ data }: Origin): Promise<EtcdSnapshot> {
 
 /** Opens an unlinked temporary file. Returns null if the disk cannot take `bytes` more. */
 async function openSpool(state: string, bytes: number): Promise<FileHandle | null> {
-  if ((await lackOfRoom(state, bytes)) > 0) return null;
+  if ((await missingDiskBytes(state, bytes)) > 0) return null;
   const path = join(state, `backup.${randomUUID()}.tmp`);
   const file = await open(path, 'wx+', 0o600).catch(() => null);
   if (file !== null) await rm(path);
@@ -158,7 +161,7 @@ async function openSpool(state: string, bytes: number): Promise<FileHandle | nul
  */
 async function gatherTrees(
   data: MemberData,
-  { provide }: BackupTrees,
+  { provide }: BackupTreeSource,
   log: Log,
   signal: AbortSignal,
 ): Promise<{ present: Digest[]; missing: MissingTree[] }> {
@@ -190,7 +193,7 @@ function assertNoneNeeded(missing: readonly MissingTree[]): void {
 /** Yields the trees lazily, so that only one manifest is in memory at a time. */
 async function* toPack(
   digests: readonly Digest[],
-  { provide, send }: BackupTrees,
+  { provide, send }: BackupTreeSource,
   signal: AbortSignal,
 ): AsyncGenerator<TreeToPack> {
   for (const digest of digests) {

@@ -21,7 +21,7 @@ import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
 import { backupAccess } from '../create-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { backupSource } from './backup-maker.ts';
-import type { BackupParts, BackupTrees } from './backup-maker.ts';
+import type { BackupParts, BackupTreeSource } from './backup-maker.ts';
 import { HourlyBackups } from './hourly-backups.ts';
 
 const stores = useStores();
@@ -58,7 +58,7 @@ function parts(): BackupParts {
 }
 
 /** The store begins empty, and gets the trees that other machines have when it is asked to. */
-function treesFrom(...elsewhere: TestTree[]): BackupTrees {
+function treesFrom(...elsewhere: TestTree[]): BackupTreeSource {
   const store = stores.open();
   return {
     provide: async (digest) => {

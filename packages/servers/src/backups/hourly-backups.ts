@@ -4,28 +4,28 @@ import { isHeld } from '@muster/core/recovery';
 import type { BackupHealth } from '@muster/core/recovery';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
-import { lackOfRoom, openOrigin, packWithoutFiles } from './backup-maker.ts';
+import { missingDiskBytes, openSnapshotSource, packBackupWithoutTrees } from './backup-maker.ts';
 import type { BackupParts } from './backup-maker.ts';
 
-interface HourlyParts extends BackupParts {
+interface HourlyBackupOptions extends BackupParts {
   readonly isEnabled: () => boolean;
   /** Receives the state of the hourly backups, or undefined if they are disabled. */
   readonly report: (health: BackupHealth | undefined) => void;
 }
 
-const everyMs = 3_600_000;
+const intervalMs = 3_600_000;
 const retryMs = 300_000;
 
 /** Saves a backup to this server's disk each hour, if the data has changed. */
 export class HourlyBackups {
-  readonly #parts: HourlyParts;
+  readonly #parts: HourlyBackupOptions;
   /** When the next attempt is due, in boot-clock ms. Null until the existing backups are listed. */
   #dueAt: number | null = null;
   #health: BackupHealth = { savedAt: null };
   /** The last backup that this process saved, and the fingerprint of etcd's data just before. */
   #last: { readonly name: string; readonly fingerprint: string } | null = null;
 
-  constructor(parts: HourlyParts) {
+  constructor(parts: HourlyBackupOptions) {
     this.#parts = parts;
   }
 
@@ -52,12 +52,12 @@ export class HourlyBackups {
     const { clock } = this.#parts;
     this.#health = { savedAt: newest?.savedAt ?? null };
     const age = clock.now() - (newest?.savedAt ?? -Infinity);
-    return clock.monotonic() + (age < 0 ? 0 : Math.max(0, everyMs - age));
+    return clock.monotonic() + (age < 0 ? 0 : Math.max(0, intervalMs - age));
   }
 
   async #attempt(signal: AbortSignal): Promise<void> {
     const { clock, log, state } = this.#parts;
-    const origin = await openOrigin(this.#parts);
+    const origin = await openSnapshotSource(this.#parts);
     try {
       // Until a restore is accepted, new backups must not rotate out those from before it.
       if (isHeld(await origin.data.restore())) {
@@ -69,17 +69,17 @@ export class HourlyBackups {
       const fingerprint = await origin.data.fingerprint();
       const [newest] = await listBackups(state);
       if (this.#last?.fingerprint !== fingerprint || this.#last.name !== newest?.name) {
-        await assertRoom(backupDirectory(state), origin.status.databaseBytes);
+        await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
         const name = await saveBackup(
           state,
-          packWithoutFiles(this.#parts, origin, signal),
+          packBackupWithoutTrees(this.#parts, origin, signal),
           savedAt,
         );
         this.#last = { name, fingerprint };
         log.info({ file: name }, 'saved a backup');
       }
       this.#health = { savedAt };
-      this.#dueAt = clock.monotonic() + everyMs;
+      this.#dueAt = clock.monotonic() + intervalMs;
     } finally {
       origin.data.close();
     }
@@ -87,9 +87,9 @@ export class HourlyBackups {
 }
 
 /** Checks the free space in the backup directory itself, which may be a separate file system. */
-async function assertRoom(directory: string, databaseBytes: number): Promise<void> {
+async function assertDiskSpace(directory: string, databaseBytes: number): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  const lack = await lackOfRoom(directory, databaseBytes);
+  const lack = await missingDiskBytes(directory, databaseBytes);
   if (lack > 0) {
     throw new Error(
       `the disk of ${directory} has too little room: free ${formatBytes(lack)} there`,

@@ -9,8 +9,8 @@ import type { Log } from '@muster/core';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { startDevEtcd } from './dev-etcd.ts';
 import type { DevEtcd } from './dev-etcd.ts';
-import { isHealthy } from './etcd-child.ts';
-import { identifyProcess, isRunning } from './orphan-process.ts';
+import { isEtcdHealthy } from './etcd-child.ts';
+import { identifyProcess, isProcessRunning } from './orphan-process.ts';
 import type { ProcessIdentity } from './orphan-process.ts';
 import { startScript } from '../../../host/src/testing/test-process.ts';
 
@@ -63,7 +63,7 @@ async function recorded(): Promise<ProcessIdentity> {
 test('etcd listens only on a socket that its owner can reach, and ends on request', async () => {
   const etcd = await start();
   expect(etcd.endpoint).toBe(`unix:${directory}/etcd/client.sock:0`);
-  await expect(isHealthy(join(directory, 'etcd'))).resolves.toBe(true);
+  await expect(isEtcdHealthy(join(directory, 'etcd'))).resolves.toBe(true);
   expect((await stat(join(directory, 'etcd'))).mode & 0o777).toBe(0o700);
   const process = await recorded();
   const inodes = await socketInodes(process.pid);
@@ -75,7 +75,7 @@ test('etcd listens only on a socket that its owner can reach, and ends on reques
   expect(open).toEqual([]);
   await etcd.stop();
   await etcd.exited;
-  await expect(isRunning(process)).resolves.toBe(false);
+  await expect(isProcessRunning(process)).resolves.toBe(false);
 });
 
 async function socketInodes(pid: number): Promise<ReadonlySet<string>> {
@@ -93,7 +93,7 @@ test('an etcd that has died is restarted with its data', async () => {
   const first = await recorded();
   process.kill(first.pid, 'SIGKILL');
   await until('another etcd answers', async () => {
-    const healthy = await isHealthy(join(directory, 'etcd'));
+    const healthy = await isEtcdHealthy(join(directory, 'etcd'));
     return healthy && recordedPid() !== first.pid;
   });
   expect(messages).toContain('etcd ended; it is started again');
@@ -108,7 +108,7 @@ test('a stop during a restart ends etcd permanently', async () => {
     messages.includes('etcd ended; it is started again'),
   );
   await etcd.stop();
-  await expect(isHealthy(join(directory, 'etcd'))).resolves.toBe(false);
+  await expect(isEtcdHealthy(join(directory, 'etcd'))).resolves.toBe(false);
 });
 
 test('etcd ends with a musterd that is killed', async () => {
@@ -116,7 +116,7 @@ test('etcd ends with a musterd that is killed', async () => {
   const etcd = await recorded();
   child.kill('SIGKILL');
   await once(child, 'close');
-  await until('the orphaned etcd has ended', async () => !(await isRunning(etcd)));
+  await until('the orphaned etcd has ended', async () => !(await isProcessRunning(etcd)));
 });
 
 test('an orphaned etcd is stopped first', async () => {

@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { abortable, backoffMs, MusterError, withTimeout } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { maxSocketPathBytes } from '@muster/host';
-import { clientSocket, etcdSockets, isHealthy, spawnEtcd } from './etcd-child.ts';
+import { clientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
 import type { EtcdChild } from './etcd-child.ts';
-import { stopOrphan, recordProcess } from './orphan-process.ts';
+import { stopOrphanedEtcd, writePidFile } from './orphan-process.ts';
 
-const startLimitMs = 30_000;
-const stopLimitMs = 5000;
+const startTimeoutMs = 30_000;
+const stopTimeoutMs = 5000;
 /** Once etcd has run for this long, its restart backoff is reset. */
-const settledMs = 60_000;
+const backoffResetMs = 60_000;
 
 /** The etcd of `--dev` could not be started. */
 class DevEtcdError extends MusterError {
@@ -40,7 +40,7 @@ interface DevEtcdOptions {
 export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   const { clock, log } = options;
   const directory = join(options.directory, 'etcd');
-  const socket = join(directory, clientSocket);
+  const socket = join(directory, clientSocketName);
   if (Buffer.byteLength(socket) > maxSocketPathBytes) {
     const limit = `a unix socket's path has at most ${maxSocketPathBytes} bytes`;
     throw new DevEtcdError(
@@ -50,13 +50,13 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await chmod(directory, 0o700);
   const record = join(directory, 'etcd.pid');
-  await stopOrphan({ path: record, directory, clock, log });
+  await stopOrphanedEtcd({ path: record, directory, clock, log });
 
   const launch = async (): Promise<EtcdChild> => {
     // An etcd that was killed leaves its sockets behind, and the next one could not listen on them.
-    for (const name of etcdSockets) await rm(join(directory, name), { force: true });
+    for (const name of etcdSocketNames) await rm(join(directory, name), { force: true });
     const child = spawnEtcd(directory, log);
-    if (child.pid !== undefined) await recordProcess(record, child.pid);
+    if (child.pid !== undefined) await writePidFile(record, child.pid);
     return child;
   };
   const first = await launch();
@@ -80,9 +80,9 @@ async function untilHealthy(child: EtcdChild, directory: string, clock: Clock): 
     ended.abort();
     return how;
   });
-  const deadline = clock.monotonic() + startLimitMs;
+  const deadline = clock.monotonic() + startTimeoutMs;
   while (!ended.signal.aborted) {
-    if (await isHealthy(directory)) return;
+    if (await isEtcdHealthy(directory)) return;
     if (clock.monotonic() > deadline) {
       await stopChild(child, clock);
       throw new DevEtcdError(errorText('did not answer within 30 s', child));
@@ -117,7 +117,7 @@ async function supervise(
     const startedAt = clock.monotonic();
     const how = await abortable(child.exit, signal).catch(() => null);
     if (how === null) return stopChild(child, clock);
-    failures = clock.monotonic() - startedAt > settledMs ? 1 : failures + 1;
+    failures = clock.monotonic() - startedAt > backoffResetMs ? 1 : failures + 1;
     log.error({ how, lines: child.lastLines() }, 'etcd ended; it is started again');
     await clock.sleep(backoffMs(failures, 200, 10_000), signal);
     if (signal.aborted) return;
@@ -131,7 +131,7 @@ async function supervise(
 
 async function stopChild(child: EtcdChild, clock: Clock): Promise<void> {
   child.kill('SIGTERM');
-  if ((await withTimeout(child.exit, stopLimitMs, clock)) !== null) return;
+  if ((await withTimeout(child.exit, stopTimeoutMs, clock)) !== null) return;
   child.kill('SIGKILL');
   await child.exit;
 }

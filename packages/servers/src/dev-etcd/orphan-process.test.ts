@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { identifyProcess, isRunning } from './orphan-process.ts';
+import { identifyProcess, isProcessRunning } from './orphan-process.ts';
 
 test('a process is identified by pid and start time until it ends', async () => {
   const child = spawn('sleep', ['60'], { stdio: 'ignore', argv0: 'a) (name' });
@@ -8,10 +8,10 @@ test('a process is identified by pid and start time until it ends', async () => 
   const identity = await identifyProcess(child.pid ?? 0);
   expect(identity).toEqual({ pid: child.pid, startTicks: expect.any(Number) });
   if (identity === null) return;
-  await expect(isRunning(identity)).resolves.toBe(true);
+  await expect(isProcessRunning(identity)).resolves.toBe(true);
   const earlier = { ...identity, startTicks: identity.startTicks - 1 };
-  await expect(isRunning(earlier)).resolves.toBe(false);
+  await expect(isProcessRunning(earlier)).resolves.toBe(false);
   child.kill('SIGKILL');
   await once(child, 'close');
-  await expect(isRunning(identity)).resolves.toBe(false);
+  await expect(isProcessRunning(identity)).resolves.toBe(false);
 });

@@ -3,7 +3,7 @@ import type { Clock, Log } from '@muster/core';
 import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
 
 /** Writes etcd's pid and start time to `path`, so that the next musterd can stop that process. */
-export async function recordProcess(path: string, pid: number): Promise<void> {
+export async function writePidFile(path: string, pid: number): Promise<void> {
   const identity = await identifyProcess(pid);
   if (identity !== null) await writeFileAtomically(path, JSON.stringify(identity), 0o600);
 }
@@ -12,7 +12,7 @@ export async function recordProcess(path: string, pid: number): Promise<void> {
  * Stops the recorded process if it still runs in `directory`: with SIGTERM, and after 5 s with
  * SIGKILL. Another process that has got the same pid is not touched.
  */
-export async function stopOrphan(options: {
+export async function stopOrphanedEtcd(options: {
   readonly path: string;
   readonly directory: string;
   readonly clock: Clock;
@@ -20,7 +20,7 @@ export async function stopOrphan(options: {
 }): Promise<void> {
   const { path, directory, clock, log } = options;
   const orphan = parseIdentity(await readFileIfPresent(path));
-  if (orphan !== null && (await isRunning(orphan)) && (await runsIn(orphan, directory))) {
+  if (orphan !== null && (await isProcessRunning(orphan)) && (await runsIn(orphan, directory))) {
     log.warn({ pid: orphan.pid }, 'etcd of an earlier musterd still runs; it is ended');
     await end(orphan, clock);
   }
@@ -36,7 +36,7 @@ async function end(orphan: ProcessIdentity, clock: Clock): Promise<void> {
     } catch (error) {
       if (errorCode(error) !== 'ESRCH') throw error;
     }
-    while (await isRunning(orphan)) {
+    while (await isProcessRunning(orphan)) {
       if (clock.monotonic() > deadline) break;
       await clock.sleep(20, never);
     }
@@ -77,7 +77,7 @@ export async function identifyProcess(pid: number): Promise<ProcessIdentity | nu
   return { pid, startTicks };
 }
 
-export async function isRunning(process: ProcessIdentity): Promise<boolean> {
+export async function isProcessRunning(process: ProcessIdentity): Promise<boolean> {
   const found = await identifyProcess(process.pid);
   return found !== null && found.startTicks === process.startTicks;
 }

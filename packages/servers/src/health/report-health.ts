@@ -9,10 +9,10 @@ interface Admin {
 
 /** The TTL of the health record's lease. It is long enough to survive two failed renewals. */
 const ttlSeconds = 30;
-const renewalLimitMs = 2000;
+const renewalTimeoutMs = 2000;
 
 /** A size is written again only if it differs from the stored one by both of these amounts. */
-const step = { share: 0.1, bytes: 4 << 20 };
+const minChange = { share: 0.1, bytes: 4 << 20 };
 
 /** Keeps `roster/health/<machine>` up to date, with as few writes as possible. */
 export class HealthReporter {
@@ -30,13 +30,13 @@ export class HealthReporter {
     const { store, roster } = this.#admin;
     if (
       this.#lease === null ||
-      (await store.renewLease(this.#lease, renewalLimitMs)).ttlSeconds <= 0
+      (await store.renewLease(this.#lease, renewalTimeoutMs)).ttlSeconds <= 0
     ) {
       this.#isOnLease = false;
       this.#lease = (await store.grantLease(ttlSeconds)).lease;
     }
     const stored = this.#isOnLease ? (await roster.read()).health.get(health.machine) : undefined;
-    if (stored !== undefined && !isNews(health, stored)) return;
+    if (stored !== undefined && !hasChanged(health, stored)) return;
     await roster.writeHealth(health, this.#lease);
     this.#isOnLease = true;
   }
@@ -46,16 +46,16 @@ export class HealthReporter {
  * Whether the health has changed enough to be written. Sizes are compared with the stored ones
  * instead of being rounded, because a size near a rounding boundary would be written repeatedly.
  */
-function isNews(health: ServerHealth, stored: ServerHealth): boolean {
-  const before = figuresOf(stored);
-  const hasMoved = figuresOf(health).some((figure, i) => {
+function hasChanged(health: ServerHealth, stored: ServerHealth): boolean {
+  const before = sizesOf(stored);
+  const hasMoved = sizesOf(health).some((figure, i) => {
     const old = before[i] ?? 0;
-    return Math.abs(figure - old) >= Math.max(step.bytes, old * step.share);
+    return Math.abs(figure - old) >= Math.max(minChange.bytes, old * minChange.share);
   });
   return hasMoved || statesOf(health) !== statesOf(stored);
 }
 
-function figuresOf({ member, freeBytes }: ServerHealth): number[] {
+function sizesOf({ member, freeBytes }: ServerHealth): number[] {
   return [member?.databaseBytes ?? 0, member?.usedBytes ?? 0, freeBytes ?? 0];
 }
 

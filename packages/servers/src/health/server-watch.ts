@@ -15,7 +15,7 @@ export class ServerWatch implements ServerSource {
   readonly #survey: () => Promise<ServerSurvey>;
   readonly #clock: Clock;
   #last: { readonly survey: ServerSurvey; readonly at: number } | null = null;
-  #looking: Promise<ServerSurvey> | null = null;
+  #pending: Promise<ServerSurvey> | null = null;
 
   constructor(options: { survey: () => Promise<ServerSurvey>; isManaged: boolean; clock: Clock }) {
     this.isManaged = options.isManaged;
@@ -30,27 +30,27 @@ export class ServerWatch implements ServerSource {
   }
 
   look(): Promise<ServerSurvey> {
-    this.#looking ??= this.#survey()
+    this.#pending ??= this.#survey()
       .then((survey) => {
         this.#last = { survey, at: this.#clock.monotonic() };
         return survey;
       })
       .finally(() => {
-        this.#looking = null;
+        this.#pending = null;
       });
-    return this.#looking;
+    return this.#pending;
   }
 
   async recent(limitMs: number): Promise<ServerSurvey | null> {
     if (!this.isManaged) return null;
     const { last } = this;
-    if (last === null) await this.#lookFor(limitMs);
+    if (last === null) await this.#refresh(limitMs);
     // Check again, so that a server that has just returned from a reboot is not reported as down.
-    else if (this.#looking === null && hasDownMember(last)) await this.#lookFor(recheckMs);
+    else if (this.#pending === null && hasDownMember(last)) await this.#refresh(recheckMs);
     return this.last;
   }
 
-  async #lookFor(ms: number): Promise<void> {
+  async #refresh(ms: number): Promise<void> {
     await withTimeout(this.look(), ms, this.#clock).catch(() => null);
   }
 }

@@ -3,14 +3,14 @@ import { MemoryStore } from '@muster/registry';
 import type { AskedMember } from '@muster/registry';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
-import { withoutOldReadiness } from '../members/plan-members.ts';
+import { resetStaleReadiness } from '../members/plan-members.ts';
 import { surveyMembers, surveyServers } from './survey-servers.ts';
-import type { SurveySources } from './survey-servers.ts';
+import type { ServerSurveySources } from './survey-servers.ts';
 
 let memory: MemoryStore;
 let roster: RosterStore;
 let members: AskedMember[];
-let sources: SurveySources;
+let sources: ServerSurveySources;
 
 function member(n: number, more: Partial<AskedMember> = {}): AskedMember {
   const figures = { version: '3.5.30', databaseBytes: 12 << 20, hasQuotaAlarm: false };
@@ -22,7 +22,7 @@ const store = (health: ServerHealth): void =>
   memory.put(`/muster/roster/health/${health.machine}`, JSON.stringify(health));
 
 /** Each row has the name, whether the member answers, and where the report is from. */
-async function rows(more: Partial<SurveySources> = {}): Promise<string[]> {
+async function rows(more: Partial<ServerSurveySources> = {}): Promise<string[]> {
   const { servers } = await surveyServers({ ...sources, ...more });
   return servers.map(({ name, member: seen, health, busy = '' }) =>
     `${name} ${seen?.answers} ${health?.version} ${busy}`.trim(),
@@ -95,7 +95,7 @@ test('a member that has never run joins, and one that is taken out leaves', asyn
 });
 
 test('a dead server without a member does not count as joining under a new leader', async () => {
-  await roster.changeServers(({ servers }) => withoutOldReadiness(servers, []));
+  await roster.changeServers(({ servers }) => resetStaleReadiness(servers, []));
   members = [member(1), member(2)];
   expect(await rows()).toContain('m3 undefined undefined');
 });

@@ -11,7 +11,7 @@ export interface DirectCalls {
   peerVersion(address: string): Promise<string | null>;
 }
 
-export interface SurveySources {
+export interface ServerSurveySources {
   readonly admin: {
     readonly survey: Pick<EtcdAdmin['survey'], 'ask'>;
     readonly roster: Pick<EtcdAdmin['roster'], 'read' | 'lastRead'>;
@@ -26,7 +26,9 @@ export interface SurveySources {
 type Member = Omit<AskedMember, 'id'> & Pick<SeenMember, 'id'>;
 
 /** Lists the members of an etcd that the operator runs. @throws {StoreUnavailableError} */
-export async function surveyMembers({ survey }: SurveySources['admin']): Promise<ServerSurvey> {
+export async function surveyMembers({
+  survey,
+}: ServerSurveySources['admin']): Promise<ServerSurvey> {
   const members = await survey.ask();
   if (members.length === 0) {
     throw new StoreUnavailableError(
@@ -41,7 +43,7 @@ export async function surveyMembers({ survey }: SurveySources['admin']): Promise
  * servers that was read, or after a boot the addresses on disk.
  * @throws {StoreUnavailableError} only if etcd denies this machine access
  */
-export async function surveyServers(sources: SurveySources): Promise<ServerSurvey> {
+export async function surveyServers(sources: ServerSurveySources): Promise<ServerSurvey> {
   const { admin, knownVoters, own, direct } = sources;
   const asked = await admin.survey.ask();
   const hasLeader = asked.some((member) => member.hasLeader);
@@ -52,7 +54,7 @@ export async function surveyServers(sources: SurveySources): Promise<ServerSurve
   const hosts = listed.map(({ host }) => host);
   const addresses = new Set([...hosts, ...(roster?.servers ?? []).map(({ address }) => address)]);
   const [members, reports] = await Promise.all([
-    hasLeader || direct === null ? listed : withWaiting(listed, direct),
+    hasLeader || direct === null ? listed : probePeerPorts(listed, direct),
     isWritable || direct === null
       ? (current?.health.values() ?? [])
       : direct.reports([...addresses]),
@@ -75,7 +77,7 @@ function unlistedVoter(host: string): Member {
 }
 
 /** Marks members as responding if their peer port does. Without a quorum they serve no clients. */
-function withWaiting(members: readonly Member[], direct: DirectCalls): Promise<Member[]> {
+function probePeerPorts(members: readonly Member[], direct: DirectCalls): Promise<Member[]> {
   const ask = async (member: Member): Promise<Member> => {
     const version = member.answers ? null : await direct.peerVersion(member.host);
     return version === null ? member : { ...member, answers: true, version };

@@ -4,13 +4,13 @@ import { messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { DueMaintenance } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
-import { minorOf, seriesAdvice } from '../members/etcd-version.ts';
-import { EtcdSettings } from './etcd-settings.ts';
+import { etcdUpgradeAdvice, minorOf } from '../members/etcd-version.ts';
+import { EtcdEnvFile } from './etcd-env-file.ts';
 
 const minUnusedBytes = 100e6;
-const askInstalledEveryMs = 10 * 60_000;
+const versionCacheMs = 10 * 60_000;
 
-export interface LocalMemberOptions {
+export interface LocalEtcdMemberOptions {
   readonly state: string;
   /** The client URL of this server's member. */
   readonly endpoint: string;
@@ -25,14 +25,14 @@ export interface LocalMemberOptions {
 }
 
 /** Restarts or defragments this server's etcd member. The caller decides when that is safe. */
-export class LocalMember {
-  readonly #options: LocalMemberOptions;
-  readonly #settings: EtcdSettings;
+export class LocalEtcdMember {
+  readonly #options: LocalEtcdMemberOptions;
+  readonly #settings: EtcdEnvFile;
   #installed: { version: string | null; running: string; at: number } | null = null;
 
-  constructor(options: LocalMemberOptions) {
+  constructor(options: LocalEtcdMemberOptions) {
     this.#options = options;
-    this.#settings = new EtcdSettings(options.state);
+    this.#settings = new EtcdEnvFile(options.state);
   }
 
   /** Returns null if the member does not respond. */
@@ -45,7 +45,7 @@ export class LocalMember {
     const { version: running, databaseBytes, usedBytes } = status;
     const installed = await this.#installedVersion(running, isFresh);
     if (installed !== null && minorOf(installed) !== minorOf(running)) {
-      const problem = `etcd ${running} runs and ${installed} is installed, which the next boot would start; muster changes no series by itself, because there is no way back. Install a 3.${minorOf(running)} again, or restart muster-etcd on one server at a time: ${seriesAdvice}`;
+      const problem = `etcd ${running} runs and ${installed} is installed, which the next boot would start; muster changes no series by itself, because there is no way back. Install a 3.${minorOf(running)} again, or restart muster-etcd on one server at a time: ${etcdUpgradeAdvice}`;
       return { work: 'restart', problem };
     }
     if (installed !== null) {
@@ -123,7 +123,7 @@ export class LocalMember {
   async #installedVersion(running: string, isFresh: boolean): Promise<string | null> {
     const at = this.#options.clock.monotonic();
     let known = this.#installed;
-    if (isFresh || known?.running !== running || at - known.at > askInstalledEveryMs)
+    if (isFresh || known?.running !== running || at - known.at > versionCacheMs)
       known = this.#installed = { version: await this.#options.installed(), running, at };
     return known.version;
   }

@@ -1,13 +1,16 @@
 import { ReconcileLoop, warnOnce } from '@muster/core';
 import type { TurnPlan } from '@muster/core/recovery';
-import { FullEtcd } from './full-etcd.ts';
-import type { FullEtcdOptions } from './full-etcd.ts';
-import { LocalMember } from './local-member.ts';
-import type { LocalMemberOptions } from './local-member.ts';
-import { Turns } from './turns.ts';
-import type { TurnOptions } from './turns.ts';
+import { QuotaAlarmRecovery } from './quota-alarm-recovery.ts';
+import type { QuotaRecoveryOptions } from './quota-alarm-recovery.ts';
+import { LocalEtcdMember } from './local-member.ts';
+import type { LocalEtcdMemberOptions } from './local-member.ts';
+import { MaintenanceTurns } from './turns.ts';
+import type { MaintenanceTurnOptions } from './turns.ts';
 
-type MaintainerOptions = Omit<TurnOptions & FullEtcdOptions & LocalMemberOptions, 'local'> & {
+type MaintainerOptions = Omit<
+  MaintenanceTurnOptions & QuotaRecoveryOptions & LocalEtcdMemberOptions,
+  'local'
+> & {
   /** False on a clone of a server, and on a server that the cluster has taken out. */
   readonly isOwnMember: () => Promise<boolean>;
   /** The interval between two passes, while maintenance is pending and while it is not. */
@@ -17,9 +20,9 @@ type MaintainerOptions = Omit<TurnOptions & FullEtcdOptions & LocalMemberOptions
 /** Maintains this server's etcd member. On the leader, it also decides whose turn is next. */
 export class Maintainer {
   readonly #options: MaintainerOptions;
-  readonly #local: LocalMember;
-  readonly #turns: Turns;
-  readonly #full: FullEtcd;
+  readonly #local: LocalEtcdMember;
+  readonly #turns: MaintenanceTurns;
+  readonly #full: QuotaAlarmRecovery;
   readonly #loop: ReconcileLoop;
   /** An operator has allowed pausing the full etcd. Reset when the alarm ends or on a blocker. */
   #isReliefConfirmed = false;
@@ -27,11 +30,11 @@ export class Maintainer {
 
   constructor(options: MaintainerOptions) {
     const { clock, log, pauseMs } = options;
-    const local = new LocalMember(options);
+    const local = new LocalEtcdMember(options);
     this.#options = options;
     this.#local = local;
-    this.#turns = new Turns({ ...options, local });
-    this.#full = new FullEtcd({ ...options, local });
+    this.#turns = new MaintenanceTurns({ ...options, local });
+    this.#full = new QuotaAlarmRecovery({ ...options, local });
     this.#loop = new ReconcileLoop({
       clock,
       pass: async (signal) =>

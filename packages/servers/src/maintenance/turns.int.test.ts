@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { put, remove } from '../../../registry/src/store/store.ts';
 import { MaintainedServers, until } from '../testing/maintained-servers.ts';
 import type { TestServer } from '../testing/maintained-servers.ts';
-import { EtcdSettings } from './etcd-settings.ts';
+import { EtcdEnvFile } from './etcd-env-file.ts';
 
 jest.setTimeout(240_000);
 
@@ -95,7 +95,7 @@ test('a musterd takes back the settings whose trial its predecessor has not ende
   const server = cluster.server(4);
   await outdate(server);
   const before = await settingsOf(server);
-  await new EtcdSettings(server.state).update('3.5.30');
+  await new EtcdEnvFile(server.state).update('3.5.30');
   cluster.maintain(server);
   await until('the restart is due again', () => server.due?.work === 'restart');
   expect(await settingsOf(server)).toBe(before);

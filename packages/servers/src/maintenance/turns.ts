@@ -9,18 +9,18 @@ import type {
   TurnPlan,
 } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus, Roster } from '@muster/registry';
-import type { LocalMember } from './local-member.ts';
+import type { LocalEtcdMember } from './local-member.ts';
 
 const catchUpMs = 2000;
 
-export interface TurnOptions {
+export interface MaintenanceTurnOptions {
   readonly machine: string;
   /** The client URL of this server's member. */
   readonly endpoint: string;
   readonly admin: EtcdAdmin;
   readonly view: () => Promise<Pick<ClusterView, 'snapshot' | 'atLeast'>>;
   readonly survey: () => Promise<ServerSurvey>;
-  readonly local: LocalMember;
+  readonly local: LocalEtcdMember;
   readonly clock: Clock;
   readonly log: Log;
   /** Publishes the pending maintenance in this server's health report. */
@@ -29,24 +29,24 @@ export interface TurnOptions {
   readonly settleMs: number;
 }
 
-interface Look extends TurnFacts {
+interface Observation extends TurnFacts {
   readonly snapshot: ClusterSnapshot;
   readonly roster: Roster;
 }
 
 /** Grants one server at a time the turn to maintain its etcd, and works in this server's turn. */
-export class Turns {
-  readonly #options: TurnOptions;
+export class MaintenanceTurns {
+  readonly #options: MaintenanceTurnOptions;
   /** The result of the last turn. It is kept in memory because etcd may be down afterwards. */
   #outcome: { readonly of: number; readonly problem: string | null } | null = null;
 
-  constructor(options: TurnOptions) {
+  constructor(options: MaintenanceTurnOptions) {
     this.#options = options;
   }
 
   /** Returns what `give` would do. */
   async plan(): Promise<TurnPlan> {
-    return planTurn(await this.#look(), false);
+    return planTurn(await this.#observe(), false);
   }
 
   /**
@@ -55,9 +55,9 @@ export class Turns {
    */
   async give(isConfirmed: boolean): Promise<TurnPlan> {
     const { admin, log } = this.#options;
-    const look = await this.#look();
-    const { snapshot, roster } = look;
-    const plan = planTurn(look, isConfirmed);
+    const observed = await this.#observe();
+    const { snapshot, roster } = observed;
+    const plan = planTurn(observed, isConfirmed);
     if (plan.type === 'end' && snapshot.serverTurn !== null)
       await admin.turns.end(snapshot.serverTurn);
     if (plan.type !== 'give') return plan;
@@ -107,10 +107,10 @@ export class Turns {
     report(due);
     if (due?.work !== work || due.problem !== undefined) return null;
     // Check the turn again, because it may be stale if this musterd was stopped meanwhile.
-    const look = await this.#look(modRevision);
-    if (look.snapshot.serverTurn?.modRevision !== modRevision) return null;
-    if (judgeTurn(look, turn, isConfirmed).type !== 'give') return null;
-    if (!(await this.#resign(look))) return null;
+    const observed = await this.#observe(modRevision);
+    if (observed.snapshot.serverTurn?.modRevision !== modRevision) return null;
+    if (judgeTurn(observed, turn, isConfirmed).type !== 'give') return null;
+    if (!(await this.#resign(observed))) return null;
     signal.throwIfAborted();
     log.info({ work }, 'maintaining the etcd of this server');
     const problem = await (work === 'restart'
@@ -129,14 +129,14 @@ export class Turns {
     return null;
   }
 
-  async #resign({ servers }: Look): Promise<boolean> {
+  async #resign({ servers }: Observation): Promise<boolean> {
     const { machine, admin, endpoint, log } = this.#options;
-    const heir = servers.find(
+    const newLeader = servers.find(
       (each) => each.machine !== machine && each.member?.isLearner === false,
     )?.member?.id;
-    if (heir == null) return true;
+    if (newLeader == null) return true;
     try {
-      await admin.maintenance.resign(endpoint, BigInt(`0x${heir}`).toString());
+      await admin.maintenance.resign(endpoint, BigInt(`0x${newLeader}`).toString());
       return true;
     } catch (err) {
       log.warn({ err }, 'etcd cannot change its leader, so its maintenance is put off');
@@ -144,7 +144,7 @@ export class Turns {
     }
   }
 
-  async #look(atLeast = 0): Promise<Look> {
+  async #observe(atLeast = 0): Promise<Observation> {
     const { admin, survey, view } = this.#options;
     const roster = await admin.roster.read();
     const { servers } = await survey();

@@ -17,7 +17,7 @@ interface DepartureParts {
  * Runs on the leader, and drains or removes machines that leave, which they may not do themselves.
  * A request is deleted last, so that the next leader repeats interrupted work.
  */
-export async function serveDepartures(parts: DepartureParts, roster: Roster): Promise<void> {
+export async function processLeaveRequests(parts: DepartureParts, roster: Roster): Promise<void> {
   // A server is removed only after it has left the list of etcd's servers.
   const due = [...roster.departures].filter(
     ([id, step]) =>

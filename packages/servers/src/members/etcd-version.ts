@@ -15,11 +15,11 @@ export function minorOf(version: string): number {
 }
 
 /** Up to 3.5.19, etcd does not store a learner's promotion where 3.6 reads it; 3.5.26 does. */
-export const seriesAdvice =
+export const etcdUpgradeAdvice =
   'all servers have to run 3.5.26 or later before one runs 3.6, or voters become learners again';
 
 /** Returns a warning if this etcd is of a newer minor version than muster is tested with. */
 export function untestedWarning(version: string | null): string | null {
   if (version === null || minorOf(version) <= testedMinor) return null;
-  return `muster is tested with etcd 3.${testedMinor}, and this machine has ${version}; ${seriesAdvice}`;
+  return `muster is tested with etcd 3.${testedMinor}, and this machine has ${version}; ${etcdUpgradeAdvice}`;
 }

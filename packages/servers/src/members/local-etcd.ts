@@ -138,20 +138,20 @@ function etcdVariables(state: string, setup: EtcdSetup, version: string | null):
     INITIAL_CLUSTER: [`${name}=${urlOf(address, 'peers')}`, ...others].join(','),
     INITIAL_CLUSTER_STATE: setup.isNew === true ? 'new' : 'existing',
     INITIAL_CLUSTER_TOKEN: token,
-    ...etcdSecurity(state, version),
-    ...etcdDefaults,
+    ...etcdSecuritySettings(state, version),
+    ...etcdDefaultSettings,
     ...(quotaBytes === defaultQuotaBytes ? {} : { QUOTA_BACKEND_BYTES: quotaBytes }),
   };
 }
 
 /** etcd 3.6 has renamed this setting, and 3.7 knows only the new name. */
-export const sanVariables = {
+export const skipSanCheckVariables = {
   old: 'EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION',
   new: 'PEER_SKIP_CLIENT_SAN_VERIFICATION',
 };
 
 /** Returns the variables that say who may connect. musterd keeps them up to date in `etcd.env`. */
-export function etcdSecurity(state: string, version: string | null): Variables {
+export function etcdSecuritySettings(state: string, version: string | null): Variables {
   const { ca, cert, key } = tlsPaths(state, 'etcd');
   return {
     CLIENT_CERT_AUTH: true,
@@ -165,14 +165,14 @@ export function etcdSecurity(state: string, version: string | null): Variables {
     // The same authority signs the certificates of workers, which lack this name.
     PEER_CERT_ALLOWED_HOSTNAME: 'server.muster.internal',
     // A server with several addresses may connect from one that is not in its certificate.
-    [sanVariables[version !== null && minorOf(version) >= 6 ? 'new' : 'old']]: true,
+    [skipSanCheckVariables[version !== null && minorOf(version) >= 6 ? 'new' : 'old']]: true,
     // The gateway would pass requests on with the certificate of this server.
     ENABLE_GRPC_GATEWAY: false,
   };
 }
 
 /** The operator may give these variables other values. */
-export const etcdDefaults: Variables = {
+export const etcdDefaultSettings: Variables = {
   // etcd keeps this many writes in memory; its default is ten times as many.
   SNAPSHOT_COUNT: 10_000,
   LOG_LEVEL: 'warn',

@@ -5,7 +5,7 @@ import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
 import { endpointAddresses } from './plan-members.ts';
-import { seatServer, stillServerError } from './seat-server.ts';
+import { alreadyServerError, seatServer } from './seat-server.ts';
 
 /** Returns the hooks that update etcd when a machine joins or its certificates are revoked. */
 export function machineHooks(
@@ -45,7 +45,7 @@ export function machineHooks(
         await users.addServer(etcdUser);
       } else {
         const server = servers.find(({ machine }) => machine === id);
-        if (server !== undefined) throw stillServerError(server);
+        if (server !== undefined) throw alreadyServerError(server);
         // A join as a server that was cut short may have left a user of this name with all rights.
         await users.remove(etcdUser);
         await users.addWorker(etcdUser, id);

@@ -3,11 +3,15 @@ import type { Clock, Log } from '@muster/core';
 import { turnHolder } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry, Roster, Server } from '@muster/registry';
-import { blockedWriteMs, readDeadStreams, untilNoneIsBlocked } from './dead-streams.ts';
-import { memberOf, planMembers, withoutOldReadiness } from './plan-members.ts';
-import type { SeenMember } from './plan-members.ts';
+import {
+  blockedWriteTimeoutMs,
+  readStalledPeerStreams,
+  untilNoWriteIsBlocked,
+} from './stalled-streams.ts';
+import { memberOf, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import type { ObservedMember } from './plan-members.ts';
 
-export interface MemberChangesOptions {
+export interface MemberReconcilerOptions {
   readonly membership: Membership;
   readonly admin: EtcdAdmin;
   readonly registry: Registry;
@@ -16,7 +20,7 @@ export interface MemberChangesOptions {
   readonly isLeading: () => boolean;
 }
 
-const startLimitMs = 10 * 60_000;
+const startTimeoutMs = 10 * 60_000;
 
 /** Matches the errors with which etcd refuses a change that it will accept some seconds later. */
 const tooEarly = /unhealthy cluster|in sync with leader|not enough started members/;
@@ -25,13 +29,13 @@ const tooEarly = /unhealthy cluster|in sync with leader|not enough started membe
  * Runs on the leader, and adds, promotes and removes etcd members. Each step is decided from etcd's
  * current state, so any leader can continue. If two act at once, etcd refuses the second change.
  */
-export class MemberChanges {
-  readonly #options: MemberChangesOptions;
+export class EtcdMemberReconciler {
+  readonly #options: MemberReconcilerOptions;
   /** When this process first saw each member, by id. */
   readonly #firstSeen = new Map<string, number>();
   #hasAskedWhoIsReady = false;
 
-  constructor(options: MemberChangesOptions) {
+  constructor(options: MemberReconcilerOptions) {
     this.#options = options;
   }
 
@@ -39,17 +43,17 @@ export class MemberChanges {
   async step(before: Roster, signal: AbortSignal): Promise<boolean> {
     const { admin, log, isLeading } = this.#options;
     const { members, roster: store } = admin;
-    const seen = await this.#look(before);
+    const seen = await this.#observe(before);
     const roster = await store.read();
     // Start over if the list of servers has changed while the members were read.
     if (roster.modRevision !== before.modRevision) return false;
     if (!this.#hasAskedWhoIsReady) {
-      const servers = withoutOldReadiness(roster.servers, seen);
+      const servers = resetStaleReadiness(roster.servers, seen);
       if (servers !== roster.servers && !(await store.writeServers(roster, servers))) return false;
       this.#hasAskedWhoIsReady = true;
       if (servers !== roster.servers) return false;
     }
-    const step = planMembers(roster, seen);
+    const step = planMemberChange(roster, seen);
     if (step.type === 'publish') await store.writeServers(roster, step.servers);
     if (!('peerUrl' in step)) return step.type === 'rest';
     if (step.type === 'remove' && seen.some(({ id, answers }) => id === step.id && !answers)) {
@@ -75,8 +79,11 @@ export class MemberChanges {
    * fill up, and this machine sees only those of its own member, so it makes that member the
    * leader.
    */
-  async #untilRemovalCannotBlock(seen: readonly SeenMember[], signal: AbortSignal): Promise<void> {
-    if ((await readDeadStreams()).size === 0) return;
+  async #untilRemovalCannotBlock(
+    seen: readonly ObservedMember[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    if ((await readStalledPeerStreams()).size === 0) return;
     const { admin, membership, clock, log } = this.#options;
     const own = memberOf({ address: membership.address ?? '' }, seen);
     if (own?.clientUrl == null || !own.answers) return;
@@ -84,17 +91,17 @@ export class MemberChanges {
     const voters = seen.filter((each) => !each.isLearner && each.answers && each.goesDown !== true);
     const leader = seen.find(({ id }) => id === status.leader);
     // If the local member cannot lead, any new leader helps, because its buffers are nearly empty.
-    const heir = voters.includes(own) ? own : voters.find((each) => each !== leader);
-    if (leader?.clientUrl != null && heir !== undefined && heir !== leader) {
+    const newLeader = voters.includes(own) ? own : voters.find((each) => each !== leader);
+    if (leader?.clientUrl != null && newLeader !== undefined && newLeader !== leader) {
       await admin.maintenance
-        .resign(leader.clientUrl, heir.id)
+        .resign(leader.clientUrl, newLeader.id)
         .catch((err: unknown) =>
           log.warn({ err }, 'cannot change the leader of etcd before a removal'),
         );
-      await clock.sleep(blockedWriteMs, signal);
+      await clock.sleep(blockedWriteTimeoutMs, signal);
     }
-    const etcd = { read: readDeadStreams, write: () => admin.roster.writeNothing() };
-    await untilNoneIsBlocked(etcd, clock, signal);
+    const etcd = { read: readStalledPeerStreams, write: () => admin.roster.writeNothing() };
+    await untilNoWriteIsBlocked(etcd, clock, signal);
   }
 
   async #goingDown({ servers, turn }: Roster): Promise<Server[]> {
@@ -107,7 +114,7 @@ export class MemberChanges {
     );
   }
 
-  async #look(roster: Roster): Promise<SeenMember[]> {
+  async #observe(roster: Roster): Promise<ObservedMember[]> {
     const goingDown = await this.#goingDown(roster);
     const { members } = this.#options.admin;
     const now = this.#options.clock.monotonic();
@@ -115,7 +122,7 @@ export class MemberChanges {
       (await members.list()).map(async (member) => {
         const since = this.#firstSeen.get(member.id) ?? now;
         this.#firstSeen.set(member.id, since);
-        const isOverdue = member.clientUrl === null && now - since > startLimitMs;
+        const isOverdue = member.clientUrl === null && now - since > startTimeoutMs;
         const goesDown = goingDown.some((server) => memberOf(server, [member]) !== undefined);
         return { ...member, isOverdue, goesDown, answers: await members.answers(member) };
       }),

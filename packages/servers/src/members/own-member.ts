@@ -16,7 +16,10 @@ interface OwnMemberParts {
  * ready, and starts etcd when the leader has added it.
  * @returns false if it has to be called again soon
  */
-export async function tendOwnMember(parts: OwnMemberParts, roster: Roster): Promise<boolean> {
+export async function reconcileOwnEtcdMember(
+  parts: OwnMemberParts,
+  roster: Roster,
+): Promise<boolean> {
   const { admin, etcd, machine, log } = parts;
   const own = roster.servers.find((server) => server.machine === machine);
   if (own === undefined) return true;

@@ -1,7 +1,7 @@
 import type { Server } from '@muster/registry';
 import { urlOf } from '../../../host/src/config/membership.ts';
-import { endpointAddresses, planMembers, withoutOldReadiness } from './plan-members.ts';
-import type { SeenMember } from './plan-members.ts';
+import { endpointAddresses, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import type { ObservedMember } from './plan-members.ts';
 
 /**
  * Carries out the plans for servers 1, 2, … until there is nothing to do, and returns the changes.
@@ -25,7 +25,7 @@ function changesFor(words: string): string {
       isEndpoint: has('voter'),
       lostMember: has('wiped') ? id : null,
     }));
-  let members: SeenMember[] = specs
+  let members: ObservedMember[] = specs
     .filter(({ has }) => has('voter') || has('learner'))
     .map(({ id, has }) => ({
       id,
@@ -38,7 +38,7 @@ function changesFor(words: string): string {
     }));
   const changes: string[] = [];
   for (let i = 0; i < 50; i += 1) {
-    const step = planMembers({ servers, departures }, members);
+    const step = planMemberChange({ servers, departures }, members);
     if (step.type === 'publish') {
       servers = step.servers;
       continue;
@@ -101,8 +101,8 @@ test('restored data gives no learner to a server that has not said again that it
   const members = [
     { id: '1', peerUrl, clientUrl: 'url', isLearner: false, answers: true, isOverdue: false },
   ];
-  const servers = withoutOldReadiness(restored, members);
+  const servers = resetStaleReadiness(restored, members);
   expect(servers.map(({ isReady }) => isReady)).toEqual([true, false, false]);
-  expect(planMembers({ servers, departures: new Map() }, members)).toEqual({ type: 'rest' });
-  expect(withoutOldReadiness(servers, members)).toBe(servers);
+  expect(planMemberChange({ servers, departures: new Map() }, members)).toEqual({ type: 'rest' });
+  expect(resetStaleReadiness(servers, members)).toBe(servers);
 });

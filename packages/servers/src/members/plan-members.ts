@@ -3,7 +3,7 @@ import type { RaftMember, Roster, Server } from '@muster/registry';
 
 export const maxVoters = 5;
 
-export interface SeenMember extends RaftMember {
+export interface ObservedMember extends RaftMember {
   readonly answers: boolean;
   /** The member's machine is shutting down, or has permission to reboot or to maintain etcd. */
   readonly goesDown?: boolean;
@@ -25,13 +25,16 @@ export function memberOf<Member extends RaftMember>(
   return members.find(({ peerUrl }) => peerUrl === urlOf(address, 'peers'));
 }
 
-type Wishes = Pick<Roster, 'servers' | 'departures'>;
+type DesiredMembers = Pick<Roster, 'servers' | 'departures'>;
 
 /**
  * Decides the next change on the way to 1, 3 or 5 voters and at most one learner. The list of
  * servers is written first, so that machines turn away from a member before it is removed.
  */
-export function planMembers(roster: Wishes, members: readonly SeenMember[]): MemberStep {
+export function planMemberChange(
+  roster: DesiredMembers,
+  members: readonly ObservedMember[],
+): MemberStep {
   const servers = currentServers(roster, members);
   if (JSON.stringify(servers) !== JSON.stringify(roster.servers))
     return { type: 'publish', servers };
@@ -67,7 +70,7 @@ export function planMembers(roster: Wishes, members: readonly SeenMember[]): Mem
  * others.
  * @returns the same array if nothing changes
  */
-export function withoutOldReadiness(
+export function resetStaleReadiness(
   servers: readonly Server[],
   members: readonly RaftMember[],
 ): readonly Server[] {
@@ -79,12 +82,12 @@ export function withoutOldReadiness(
   );
 }
 
-function isReliable({ answers, goesDown = false }: SeenMember): boolean {
+function isReliable({ answers, goesDown = false }: ObservedMember): boolean {
   return answers && !goesDown;
 }
 
 /** Whether the member has to be removed. A voter is removed only on request. */
-function isUnwanted(member: SeenMember, { servers, departures }: Wishes): boolean {
+function isUnwanted(member: ObservedMember, { servers, departures }: DesiredMembers): boolean {
   const server = servers.find((each) => memberOf(each, [member]) !== undefined);
   if (server === undefined) return member.isLearner;
   const isAsked = departures.get(server.machine) === 'remove' || server.lostMember === member.id;
@@ -92,7 +95,7 @@ function isUnwanted(member: SeenMember, { servers, departures }: Wishes): boolea
 }
 
 /** Returns the list of servers, updated to match etcd's current members. */
-function currentServers(roster: Wishes, members: readonly SeenMember[]): Server[] {
+function currentServers(roster: DesiredMembers, members: readonly ObservedMember[]): Server[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const staying = voters.filter((member) => !isUnwanted(member, roster));
   const endpoints = staying.length > 0 ? staying : voters;

@@ -1,15 +1,15 @@
 import { ReconcileLoop, warnOnce } from '@muster/core';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster, Watch } from '@muster/registry';
-import type { MemberChangesOptions } from './member-changes.ts';
-import { serveDepartures } from './departures.ts';
+import type { MemberReconcilerOptions } from './member-changes.ts';
+import { processLeaveRequests } from './departures.ts';
 import { LocalEtcd } from './local-etcd.ts';
-import { MemberChanges } from './member-changes.ts';
-import { tendOwnMember } from './own-member.ts';
+import { EtcdMemberReconciler } from './member-changes.ts';
+import { reconcileOwnEtcdMember } from './own-member.ts';
 import { endpointAddresses, memberOf } from './plan-members.ts';
-import { WorkerRoles } from './worker-roles.ts';
+import { WorkerPermissionUpdater } from './worker-permissions.ts';
 
-interface RosterLoopOptions extends MemberChangesOptions {
+interface RosterLoopOptions extends MemberReconcilerOptions {
   readonly state: string;
   /** Is called whenever etcd denies this machine access, or the machine is being removed. */
   readonly onDenied: () => void;
@@ -28,8 +28,8 @@ const busyPasses = 120;
 export class RosterLoop {
   readonly #options: RosterLoopOptions;
   readonly #loop: ReconcileLoop;
-  readonly #changes: MemberChanges;
-  readonly #workerRoles: WorkerRoles;
+  readonly #changes: EtcdMemberReconciler;
+  readonly #workerRoles: WorkerPermissionUpdater;
   #watch: Watch | null = null;
   #unfinishedPasses = 0;
   #followedRevision = 0;
@@ -38,8 +38,8 @@ export class RosterLoop {
   constructor(options: RosterLoopOptions) {
     const { clock, log } = options;
     this.#options = options;
-    this.#changes = new MemberChanges(options);
-    this.#workerRoles = new WorkerRoles(options);
+    this.#changes = new EtcdMemberReconciler(options);
+    this.#workerRoles = new WorkerPermissionUpdater(options);
     this.#loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
@@ -112,12 +112,12 @@ export class RosterLoop {
     }
     if (role === 'worker') return true;
     const own = { ...this.#options, machine, etcd: new LocalEtcd(state) };
-    const isMember = !isManaged || (await tendOwnMember(own, roster));
+    const isMember = !isManaged || (await reconcileOwnEtcdMember(own, roster));
     if (!isLeading()) return isMember;
     const areMembersRight = !isManaged || (await this.#changes.step(roster, signal));
     // A step can take so long that another leader has processed these departures meanwhile.
     if (!isLeading()) return false;
-    await serveDepartures({ ...this.#options, isManaged, signal }, roster);
+    await processLeaveRequests({ ...this.#options, isManaged, signal }, roster);
     if (isManaged) await this.#workerRoles.update();
     return (
       isMember &&

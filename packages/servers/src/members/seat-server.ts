@@ -14,7 +14,7 @@ export function seatServer(
   const { machine, address } = joining;
   const own = servers.find((server) => server.machine === machine);
   if (own?.address === address) return servers;
-  if (own !== undefined) throw stillServerError(own);
+  if (own !== undefined) throw alreadyServerError(own);
   const former = servers.find((server) => server.address === address);
   if (former !== undefined && isPresent(former.machine)) {
     throw new ConflictError(
@@ -31,7 +31,7 @@ export function seatServer(
   return [...others, { ...joining, isReady: false, isEndpoint: false, lostMember: null }];
 }
 
-export function stillServerError({ machine, address }: Server): ConflictError {
+export function alreadyServerError({ machine, address }: Server): ConflictError {
   return new ConflictError(
     `the cluster knows this machine as the server at ${address}; run "musterctl machine forget ${machine}" on another server first`,
   );

@@ -14,11 +14,11 @@ interface RestoredStore {
  */
 export async function acceptRestoredStore(state: string, store: RestoredStore): Promise<void> {
   const file = new StoreIdentityFile(state);
-  await file.save(identityAfter(await file.load().catch(() => null), store));
+  await file.save(storeIdentityAfterRestore(await file.load().catch(() => null), store));
 }
 
 /** Returns the content of `known-store.json` after a machine has accepted a restored store. */
-export function identityAfter(
+export function storeIdentityAfterRestore(
   before: StoreIdentityRecord | null,
   { clusterId, restore: { id, firstRevision } }: RestoredStore,
 ): StoreIdentityRecord {

@@ -6,14 +6,14 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { createAuthorities } from '@muster/trust';
 import { askMachine, sendNotice } from './ask-machines.ts';
-import type { CallOptions } from './ask-machines.ts';
+import type { MachineCallOptions } from './ask-machines.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 const calls = {
-  askMachine: (options: CallOptions) => askMachine('127.0.0.1', options),
-  sendNotice: (options: CallOptions) =>
+  askMachine: (options: MachineCallOptions) => askMachine('127.0.0.1', options),
+  sendNotice: (options: MachineCallOptions) =>
     sendNotice('127.0.0.1', { text: '', signature: '' }, options),
 };
 

@@ -10,8 +10,8 @@ import { noticeOutcomes } from '@muster/core/recovery';
 import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
 import { readHealth } from '@muster/registry';
 import { anyMachineName, serverUrl } from '@muster/trust';
-import type { OpenNotice } from './notice-files.ts';
-import { openNotice } from './signed-notice.ts';
+import type { VerifiedNotice } from './notice-files.ts';
+import { verifyNotice } from './signed-notice.ts';
 
 /** The responding machine, according to its certificate, which may have been revoked. */
 interface Callee {
@@ -20,12 +20,12 @@ interface Callee {
   readonly generation: number;
 }
 
-export interface MachineAnswer extends Omit<StoreReport, 'notice'>, Callee {
+export interface MachineStoreReport extends Omit<StoreReport, 'notice'>, Callee {
   /** The machine's restore notice. Null if it has none, or if the signature is invalid. */
-  readonly notice: OpenNotice | null;
+  readonly notice: VerifiedNotice | null;
 }
 
-export interface CallOptions {
+export interface MachineCallOptions {
   /** A server's certificate and key, and the API's CA, as PEM. */
   readonly tls: TlsMaterial;
   /** The timeout of the request to one machine. */
@@ -35,16 +35,16 @@ export interface CallOptions {
   readonly port?: number;
 }
 
-export const maxCalls = 128;
+export const maxConcurrentCalls = 128;
 
 /**
  * Asks machines for the state of the etcd store that they use. Never rejects.
  * @returns the report by address, or null if a machine does not respond or its musterd is too old
  */
 export async function askMachines(
-  options: CallOptions & { readonly addresses: readonly string[] },
-): Promise<ReadonlyMap<string, MachineAnswer | null>> {
-  const answers = new Map<string, MachineAnswer | null>();
+  options: MachineCallOptions & { readonly addresses: readonly string[] },
+): Promise<ReadonlyMap<string, MachineStoreReport | null>> {
+  const answers = new Map<string, MachineStoreReport | null>();
   for (const address of options.addresses) answers.set(address, null);
   await forEachAddress([...answers.keys()], async (address) => {
     const answer = await askMachine(address, options);
@@ -58,7 +58,7 @@ export function forEachAddress(
   addresses: readonly string[],
   call: (address: string) => Promise<void>,
 ): Promise<void> {
-  return forEachLimited(addresses, maxCalls, call);
+  return forEachLimited(addresses, maxConcurrentCalls, call);
 }
 
 /**
@@ -67,8 +67,8 @@ export function forEachAddress(
  */
 export async function askMachine(
   address: string,
-  options: CallOptions,
-): Promise<MachineAnswer | 'older' | null> {
+  options: MachineCallOptions,
+): Promise<MachineStoreReport | 'older' | null> {
   let callee: Callee | undefined;
   const { signal, unlink } = callSignal(options);
   try {
@@ -76,7 +76,7 @@ export async function askMachine(
     const text = await client.localStore(signal);
     if (callee === undefined) return null;
     const known = callee;
-    const parsed = parseRecord(text, (f) => readAnswer(f, known, options.tls.ca));
+    const parsed = parseRecord(text, (f) => readReport(f, known, options.tls.ca));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch (error) {
     const isRefused = error instanceof ApiError && [403, 404, 503].includes(error.status);
@@ -90,7 +90,7 @@ export async function askMachine(
 export async function sendNotice(
   address: string,
   notice: SignedNotice,
-  options: CallOptions,
+  options: MachineCallOptions,
 ): Promise<NoticeOutcome | null> {
   const { signal, unlink } = callSignal(options);
   try {
@@ -104,14 +104,14 @@ export async function sendNotice(
   }
 }
 
-function callSignal({ limitMs, signal }: CallOptions): ReturnType<typeof linkSignals> {
+function callSignal({ limitMs, signal }: MachineCallOptions): ReturnType<typeof linkSignals> {
   return linkSignals([AbortSignal.timeout(limitMs), signal]);
 }
 
 /** Accepts the certificate of any machine of the cluster (not of a user), as addresses change. */
 function clientFor(
   address: string,
-  { tls, port }: CallOptions,
+  { tls, port }: MachineCallOptions,
   onCallee?: (callee: Callee) => void,
 ): ApiClient {
   const check = (_: string, cert: PeerCertificate): Error | undefined => {
@@ -129,11 +129,11 @@ function clientFor(
   });
 }
 
-function readAnswer(f: Fields, callee: Callee, ca: string): MachineAnswer {
+function readReport(f: Fields, callee: Callee, ca: string): MachineStoreReport {
   const part = <T>(name: string, read: (fields: Fields) => T): T | null =>
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));
-  const notice = signed && openNotice(signed, ca);
+  const notice = signed && verifyNotice(signed, ca);
   const machines = f
     .objects('machines')
     .map((m) => ({ id: m.text('id'), address: m.text('address') }));

@@ -6,9 +6,9 @@ import type { Follower, NoticeOutcome, StoreState } from '@muster/core/recovery'
 import { readMembership, writeMembership } from '@muster/host';
 import type { Membership, StoreIdentityFile } from '@muster/host';
 import { actedOnOf } from '@muster/registry';
-import { identityAfter } from './accept-restored-store.ts';
+import { storeIdentityAfterRestore } from './accept-restored-store.ts';
 import { ownNoticeFile, stepDownFile, steppedDownProblem } from './notice-files.ts';
-import type { OpenNotice } from './notice-files.ts';
+import type { VerifiedNotice } from './notice-files.ts';
 
 interface FollowOptions {
   readonly state: string;
@@ -28,8 +28,8 @@ export class NoticeFollower {
   readonly #options: FollowOptions;
   readonly #mutex = new Mutex();
   #isLoaded = false;
-  #own: OpenNotice | null = null;
-  #steppedDownFor: OpenNotice | null = null;
+  #own: VerifiedNotice | null = null;
+  #steppedDownFor: VerifiedNotice | null = null;
   /** The store identity that was saved for the next musterd. Null unless a restart is pending. */
   #handedOver: StoreIdentityRecord | null = null;
 
@@ -43,7 +43,7 @@ export class NoticeFollower {
   }
 
   /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
-  async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: OpenNotice | null }> {
+  async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: VerifiedNotice | null }> {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
       const [own, mark] = [await ownNoticeFile(state).load(), await stepDownFile(state).load()];
@@ -69,11 +69,11 @@ export class NoticeFollower {
   }
 
   /** Queues a notice. `store` is called only when it is processed, so its result is current. */
-  take(notice: OpenNotice, store: () => StoreState): Promise<NoticeOutcome> {
+  take(notice: VerifiedNotice, store: () => StoreState): Promise<NoticeOutcome> {
     return this.#mutex.run(() => this.#take(notice, store));
   }
 
-  async #take(notice: OpenNotice, storeState: () => StoreState): Promise<NoticeOutcome> {
+  async #take(notice: VerifiedNotice, storeState: () => StoreState): Promise<NoticeOutcome> {
     const facts = await this.facts();
     const store = storeState();
     const outcome = this.#handedOver === null ? judgeNotice(notice, { ...facts, store }) : 'unsure';
@@ -84,7 +84,7 @@ export class NoticeFollower {
   }
 
   /** Switches to the restored store. If the process dies midway, the next notice completes that. */
-  async #follow(notice: OpenNotice): Promise<void> {
+  async #follow(notice: VerifiedNotice): Promise<void> {
     const { state, knownStore, known, log, restart } = this.#options;
     const { cluster: clusterId, restore, servers } = notice;
     if (restore === null) return;
@@ -93,7 +93,7 @@ export class NoticeFollower {
       throw new Error(membership ?? 'this machine has left its cluster');
     }
     await writeMembership(state, { ...membership, servers });
-    const identity = identityAfter(await known(), { clusterId, restore });
+    const identity = storeIdentityAfterRestore(await known(), { clusterId, restore });
     await knownStore.handOver(identity);
     this.#handedOver = identity;
     log.warn(
@@ -105,7 +105,7 @@ export class NoticeFollower {
   }
 
   /** Steps down even if the disk is full, although it then lasts only until musterd exits. */
-  async #stepDown(notice: OpenNotice): Promise<void> {
+  async #stepDown(notice: VerifiedNotice): Promise<void> {
     const { state, onStepDown } = this.#options;
     const before = this.#steppedDownFor;
     this.#steppedDownFor = notice;
@@ -114,8 +114,12 @@ export class NoticeFollower {
       .finally(() => before === null && onStepDown());
   }
 
-  async #update(notice: OpenNotice, before: OpenNotice | null, store: StoreState): Promise<void> {
-    const isNews = before === null || !saysTheSame(notice, before);
+  async #update(
+    notice: VerifiedNotice,
+    before: VerifiedNotice | null,
+    store: StoreState,
+  ): Promise<void> {
+    const isNews = before === null || !isEquivalentNotice(notice, before);
     if (this.#steppedDownFor !== null) return isNews ? this.#stepDown(notice) : undefined;
     if (store !== 'works') await this.#options.useServers(notice.servers);
     if (!isNews) return;
@@ -125,6 +129,6 @@ export class NoticeFollower {
 }
 
 /** Whether two notices differ only in when they were made. */
-export function saysTheSame(a: OpenNotice, b: OpenNotice): boolean {
+export function isEquivalentNotice(a: VerifiedNotice, b: VerifiedNotice): boolean {
   return isDeepStrictEqual([a.restore, a.isHeld, a.servers], [b.restore, b.isHeld, b.servers]);
 }

@@ -15,13 +15,13 @@ import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { OwnHealth } from '../health/own-health.ts';
 import type { Admission } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
-import { askForNotice, LastContactFile } from './boot-question.ts';
+import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
 import { NoticeFollower } from './follow-notices.ts';
 import { addressesOf, KnownMachines } from './known-machines.ts';
-import { openHere } from './notice-files.ts';
+import { verifyNoticeWithLocalCa } from './notice-files.ts';
 import { NoticeSender } from './notice-sender.ts';
-import { ServerRounds } from './server-rounds.ts';
-import { StoreWatch } from './store-watch.ts';
+import { NoticeRoundRunner } from './server-rounds.ts';
+import { StoreLivenessTracker } from './store-watch.ts';
 
 export interface NoticesOptions {
   readonly state: string;
@@ -48,8 +48,8 @@ interface MemberHooks {
 const tickMs = 2000;
 const roundMs = 10_000;
 /** The machines are not polled again when etcd comes back if their responses are this recent. */
-const answersLastMs = 3000;
-const statusLimitMs = 1000;
+const pollCacheMs = 3000;
+const statusTimeoutMs = 1000;
 
 /**
  * Handles restore notices, the signed messages that tell machines of a restored cluster or of new
@@ -60,11 +60,11 @@ const statusLimitMs = 1000;
 export class MachineNotices implements LocalStore {
   readonly #options: NoticesOptions;
   readonly #isServer: boolean;
-  readonly #watch: StoreWatch;
+  readonly #watch: StoreLivenessTracker;
   readonly #follower: NoticeFollower;
   readonly #machines: KnownMachines;
   readonly #sender: NoticeSender;
-  readonly #lastContact: LastContactFile;
+  readonly #lastContact: LastStoreContactFile;
   #hooks: MemberHooks | null = null;
   #holders: HolderView | null = null;
   #loops: readonly ReconcileLoop[] = [];
@@ -80,10 +80,10 @@ export class MachineNotices implements LocalStore {
     const { state, membership, registry, clock } = options;
     this.#options = options;
     this.#isServer = membership.role === 'server' && membership.etcd === null;
-    this.#watch = new StoreWatch(clock);
+    this.#watch = new StoreLivenessTracker(clock);
     this.#machines = new KnownMachines(state);
     this.#sender = new NoticeSender(clock);
-    this.#lastContact = new LastContactFile(options.runtime, options.bootId);
+    this.#lastContact = new LastStoreContactFile(options.runtime, options.bootId);
     this.#follower = new NoticeFollower({
       ...options,
       known: () => registry.identity.known(),
@@ -160,7 +160,7 @@ export class MachineNotices implements LocalStore {
 
   async take(signed: SignedNotice): Promise<NoticeOutcome> {
     const { state, membership } = this.#options;
-    const notice = await openHere(state, signed);
+    const notice = await verifyNoticeWithLocalCa(state, signed);
     if (notice === null) {
       throw new InvalidInputError('the notice is not signed by the CA of this cluster');
     }
@@ -209,7 +209,7 @@ export class MachineNotices implements LocalStore {
     this.kick();
   }
 
-  async #round(rounds: ServerRounds, signal: AbortSignal): Promise<void> {
+  async #round(rounds: NoticeRoundRunner, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const began = clock.monotonic();
     if (this.#storeState() !== 'works') {
@@ -226,8 +226,8 @@ export class MachineNotices implements LocalStore {
     if (isUrgent) this.#nextRoundAt = 0;
   }
 
-  #serverRounds({ isLeading }: MemberHooks): ServerRounds {
-    return new ServerRounds({
+  #serverRounds({ isLeading }: MemberHooks): NoticeRoundRunner {
+    return new NoticeRoundRunner({
       ...this.#options,
       machines: this.#machines,
       sender: this.#sender,
@@ -241,7 +241,7 @@ export class MachineNotices implements LocalStore {
   async #askIfDue(): Promise<void> {
     await this.#isRestart;
     await this.#follower.facts();
-    const isFresh = this.#options.clock.monotonic() - this.#askedAt < answersLastMs;
+    const isFresh = this.#options.clock.monotonic() - this.#askedAt < pollCacheMs;
     if (this.refusal !== null || !this.#watch.mustAsk() || isFresh) return;
     this.#asking ??= this.#ask().finally(() => (this.#asking = null));
     await this.#asking;
@@ -254,7 +254,7 @@ export class MachineNotices implements LocalStore {
     const addresses = new Set([...membership.servers, ...others.map(({ address }) => address)]);
     addresses.delete(membership.address ?? '');
     const tls = await readApiTls(tlsPaths(state, 'api'));
-    const notice = await askForNotice([...addresses], restore, { tls });
+    const notice = await pollForRestoreNotice([...addresses], restore, { tls });
     if (notice !== null) {
       await this.#follower
         .take(notice, () => 'lost')
@@ -288,7 +288,7 @@ export class MachineNotices implements LocalStore {
     const { admin, membership, clock } = this.#options;
     if (!this.#isServer || membership.address === null) return null;
     const request = admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null);
-    const status = await withTimeout(request, statusLimitMs, clock);
+    const status = await withTimeout(request, statusTimeoutMs, clock);
     if (status === null) return null;
     return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };
   }

@@ -2,10 +2,10 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Notice, SignedNotice } from '@muster/core/recovery';
 import { isRecord, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
-import { openNotice } from './signed-notice.ts';
+import { verifyNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */
-export type OpenNotice = Notice & { readonly signed: SignedNotice };
+export type VerifiedNotice = Notice & { readonly signed: SignedNotice };
 
 class NoticeFile {
   readonly #file: StateFile<SignedNotice>;
@@ -17,15 +17,15 @@ class NoticeFile {
   }
 
   /** Returns null if the file is missing or damaged, or if its notice is from another cluster. */
-  async load(): Promise<OpenNotice | null> {
+  async load(): Promise<VerifiedNotice | null> {
     const signed = await this.#file.load().catch((error: unknown) => {
       if (error instanceof StateFileDamagedError) return null;
       throw error;
     });
-    return signed && openHere(this.#state, signed);
+    return signed && verifyNoticeWithLocalCa(this.#state, signed);
   }
 
-  async save({ signed }: OpenNotice): Promise<void> {
+  async save({ signed }: VerifiedNotice): Promise<void> {
     await mkdir(dirname(this.#file.path), { recursive: true, mode: 0o700 });
     await this.#file.save(signed);
   }
@@ -57,8 +57,11 @@ export function steppedDownProblem({ servers: [address = 'ADDRESS'] }: Notice): 
 }
 
 /** Returns null unless the CA of this machine's cluster has signed the notice. */
-export async function openHere(state: string, signed: SignedNotice): Promise<OpenNotice | null> {
-  const notice = openNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
+export async function verifyNoticeWithLocalCa(
+  state: string,
+  signed: SignedNotice,
+): Promise<VerifiedNotice | null> {
+  const notice = verifyNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
   return notice && { ...notice, signed };
 }
 

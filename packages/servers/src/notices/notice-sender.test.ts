@@ -2,7 +2,7 @@ import type { Holder } from '@muster/core';
 import type { NoticeOutcome } from '@muster/core/recovery';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { answerOf, noticeNumber } from '../testing/machine-answers.ts';
-import type { MachineAnswer } from './ask-machines.ts';
+import type { MachineStoreReport } from './ask-machines.ts';
 import { addressesOf } from './known-machines.ts';
 import { NoticeSender } from './notice-sender.ts';
 
@@ -25,7 +25,7 @@ const holders = new Map([holderOf('w'), holderOf('out', revoked)].map((h) => [h.
 
 let clock: VirtualClock;
 let sender: NoticeSender;
-let answers: Map<string, MachineAnswer | 'older'>;
+let answers: Map<string, MachineStoreReport | 'older'>;
 let outcome: NoticeOutcome;
 
 beforeEach(() => {

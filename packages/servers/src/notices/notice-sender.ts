@@ -2,14 +2,14 @@ import type { Clock, Holder } from '@muster/core';
 import { isRevoked } from '@muster/core';
 import { isSameStore } from '@muster/core/recovery';
 import type { Notice, NoticeOutcome, Stray } from '@muster/core/recovery';
-import { forEachAddress, maxCalls } from './ask-machines.ts';
-import type { MachineAnswer } from './ask-machines.ts';
-import { saysTheSame } from './follow-notices.ts';
-import type { OpenNotice } from './notice-files.ts';
+import { forEachAddress, maxConcurrentCalls } from './ask-machines.ts';
+import type { MachineStoreReport } from './ask-machines.ts';
+import { isEquivalentNotice } from './follow-notices.ts';
+import type { VerifiedNotice } from './notice-files.ts';
 
 /** The input of one round, in which a server polls other machines and sends them the notice. */
 interface Round {
-  readonly notice: OpenNotice;
+  readonly notice: VerifiedNotice;
   /** The addresses of absent machines. Null on a follower, which polls but sends no notices. */
   readonly absent: readonly string[] | null;
   /** The addresses that need no poll: this machine's, and those of machines that have returned. */
@@ -18,8 +18,8 @@ interface Round {
 }
 
 interface NoticeCalls {
-  readonly ask: (address: string) => Promise<MachineAnswer | 'older' | null>;
-  readonly send: (address: string, notice: OpenNotice) => Promise<NoticeOutcome | null>;
+  readonly ask: (address: string) => Promise<MachineStoreReport | 'older' | null>;
+  readonly send: (address: string, notice: VerifiedNotice) => Promise<NoticeOutcome | null>;
 }
 
 interface Target {
@@ -32,9 +32,9 @@ interface Target {
 
 const settledMs = 300_000;
 /** A finding outlasts one failed poll, because `accept` would otherwise succeed meanwhile. */
-const strayLastsMs = 25_000;
+const strayTtlMs = 25_000;
 /** How long an address that other machines have reported is polled after its last sign of life. */
-const hintLastsMs = 3_600_000;
+const hintTtlMs = 3_600_000;
 const maxHints = 4096;
 const maxStrays = 20;
 
@@ -68,7 +68,7 @@ export class NoticeSender {
 
   /** Returns the machines recently found unable to follow the restore, `two-clusters` first. */
   strays(): Stray[] {
-    const since = this.#clock.monotonic() - strayLastsMs;
+    const since = this.#clock.monotonic() - strayTtlMs;
     const rank = ({ reason }: Stray): number => (reason === 'two-clusters' ? 0 : 1);
     return [...this.#targets.values()]
       .flatMap(({ stray }) => (stray !== null && stray.seenAt > since ? [stray] : []))
@@ -104,26 +104,27 @@ export class NoticeSender {
   #due({ absent, back }: Round): string[] {
     const now = this.#clock.monotonic();
     for (const [address, at] of this.#hints) {
-      if (now - at > hintLastsMs || back.has(address)) this.#hints.delete(address);
+      if (now - at > hintTtlMs || back.has(address)) this.#hints.delete(address);
     }
     const all = new Set([...(absent ?? []), ...this.#hints.keys()].filter((a) => !back.has(a)));
     for (const address of this.#targets.keys())
       if (!all.has(address)) this.#targets.delete(address);
-    const lively: string[] = [];
+    const responsive: string[] = [];
     const silent: [string, number][] = [];
     for (const address of all) {
       const target = this.#targets.get(address);
       if (target?.isSilent === true) silent.push([address, target.askedAt]);
-      else if (target?.isSettled !== true || now - target.askedAt > settledMs) lively.push(address);
+      else if (target?.isSettled !== true || now - target.askedAt > settledMs)
+        responsive.push(address);
     }
     silent.sort(([, a], [, b]) => a - b);
-    return [...lively, ...silent.slice(0, maxCalls).map(([address]) => address)];
+    return [...responsive, ...silent.slice(0, maxConcurrentCalls).map(([address]) => address)];
   }
 }
 
 /** Returns why a responding machine does not use this store and cannot follow it, or null. */
 function strayReason(
-  answer: MachineAnswer,
+  answer: MachineStoreReport,
   { notice, holders }: { readonly notice: Notice; readonly holders: Round['holders'] },
 ): Stray['reason'] | null {
   const holder = holders.get(answer.machine) ?? null;
@@ -142,7 +143,7 @@ function strayReason(
   return isNewer && notice.restore !== null ? 'unknown' : null;
 }
 
-function hintsIn(answer: MachineAnswer, { holders, back }: Round): string[] {
+function hintsIn(answer: MachineStoreReport, { holders, back }: Round): string[] {
   if (isRevoked(holders.get(answer.machine) ?? null, answer.generation)) return [];
   // A machine that was revoked or unknown at the time of the backup may have joined since.
   const isOut = (id: string): boolean => !holders.has(id) || holders.get(id)?.revoked !== undefined;
@@ -152,9 +153,9 @@ function hintsIn(answer: MachineAnswer, { holders, back }: Round): string[] {
 }
 
 /** Whether the machine has applied the notice. If it has other servers, it needs it once more. */
-function hasNotice(answer: MachineAnswer, notice: OpenNotice): boolean {
+function hasNotice(answer: MachineStoreReport, notice: VerifiedNotice): boolean {
   const { notice: own, role, restore, servers } = answer;
-  if (own === null || !saysTheSame(own, notice)) return false;
+  if (own === null || !isEquivalentNotice(own, notice)) return false;
   const hasSteppedDown = role === 'server' && !isSameStore(restore, notice.restore);
   return hasSteppedDown || servers.some((address) => notice.servers.includes(address));
 }

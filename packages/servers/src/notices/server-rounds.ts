@@ -8,7 +8,7 @@ import { endpointAddresses } from '../members/plan-members.ts';
 import { askMachine, sendNotice } from './ask-machines.ts';
 import { addressesOf } from './known-machines.ts';
 import type { KnownMachines, MachineAddress } from './known-machines.ts';
-import type { OpenNotice } from './notice-files.ts';
+import type { VerifiedNotice } from './notice-files.ts';
 import type { NoticeSender } from './notice-sender.ts';
 import { signNotice } from './signed-notice.ts';
 
@@ -22,18 +22,18 @@ interface RoundOptions {
   readonly sender: NoticeSender;
   readonly isLeading: () => boolean;
   /** Stores the notice on this server, so that it can pass it on to other machines. */
-  readonly keep: (notice: OpenNotice) => Promise<unknown>;
+  readonly keep: (notice: VerifiedNotice) => Promise<unknown>;
   readonly report: (strays: readonly Stray[]) => void;
 }
 
 /** An older musterd without etcd needs 3 s to refuse a call. */
-const callLimitMs = 4000;
+const callTimeoutMs = 4000;
 /** How often a follower reads the presence records to learn the workers' current addresses. */
 const readMachinesEveryMs = 300_000;
 const joinLastsMs = 60_000;
 
 /** Every 10 s while etcd works, a server saves the machines' addresses and sends its notice. */
-export class ServerRounds {
+export class NoticeRoundRunner {
   readonly #options: RoundOptions;
   #readAt = Number.NEGATIVE_INFINITY;
 
@@ -68,7 +68,11 @@ export class ServerRounds {
     const absent = hasNews ? all.filter((each) => !isBack(each)).map((each) => each.address) : [];
     const back = new Set([...notice.servers.filter(() => !isLeading), membership.address ?? '']);
     if (isLeading) for (const { address } of known.filter(isBack)) back.add(address);
-    const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: callLimitMs, signal };
+    const options = {
+      tls: await readApiTls(tlsPaths(state, 'api')),
+      limitMs: callTimeoutMs,
+      signal,
+    };
     const isUrgent = await sender.run(
       { notice, absent: isLeading ? absent : null, back, holders: view.holders() },
       {
@@ -108,7 +112,7 @@ export class ServerRounds {
 export async function makeNotice(
   { registry, admin, clock }: Pick<RoundOptions, 'registry' | 'admin' | 'clock'>,
   { restore, revision }: { readonly restore: Restore | null; readonly revision: number },
-): Promise<OpenNotice> {
+): Promise<VerifiedNotice> {
   const servers = endpointAddresses((await admin.roster.read()).servers).toSorted();
   // This read also checks that the store is still the trusted one.
   const authorities = await registry.access.authorities();

@@ -1,13 +1,13 @@
 import { sign } from 'node:crypto';
 import { createAuthorities } from '@muster/trust';
 import { noticeNumber } from '../testing/machine-answers.ts';
-import { openNotice, signNotice } from './signed-notice.ts';
+import { signNotice, verifyNotice } from './signed-notice.ts';
 
 test('a notice opens only as it was signed, and only as a notice', async () => {
   const { api, etcd } = await createAuthorities('c', Date.now());
   const { signed: _, ...notice } = noticeNumber(1);
   const signed = signNotice(notice, api.key);
-  expect(openNotice(signed, api.cert)).toEqual(notice);
+  expect(verifyNotice(signed, api.cert)).toEqual(notice);
   const wrong = [
     signNotice(notice, etcd.key),
     { ...signed, text: signed.text.replace('10.0.9.1', '10.0.9.2') },
@@ -15,5 +15,5 @@ test('a notice opens only as it was signed, and only as a notice', async () => {
     { ...signed, signature: '' },
     signNotice({ ...notice, servers: [] }, api.key),
   ];
-  expect(wrong.map((each) => openNotice(each, api.cert))).toEqual(wrong.map(() => null));
+  expect(wrong.map((each) => verifyNotice(each, api.cert))).toEqual(wrong.map(() => null));
 });

@@ -16,7 +16,7 @@ export function signNotice(notice: Notice, key: string): SignedNotice {
  * Returns null unless this CA has signed the notice.
  * @param ca - the certificate of the API's CA, as PEM
  */
-export function openNotice({ text, signature }: SignedNotice, ca: string): Notice | null {
+export function verifyNotice({ text, signature }: SignedNotice, ca: string): Notice | null {
   const { publicKey } = new X509Certificate(ca);
   const signed = Buffer.from(prefix + text);
   if (!verify('sha256', signed, publicKey, Buffer.from(signature, 'base64'))) return null;

@@ -1,12 +1,12 @@
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import { StoreWatch } from './store-watch.ts';
+import { StoreLivenessTracker } from './store-watch.ts';
 
 let clock: VirtualClock;
-let watch: StoreWatch;
+let watch: StoreLivenessTracker;
 
 beforeEach(() => {
   clock = new VirtualClock();
-  watch = new StoreWatch(clock);
+  watch = new StoreLivenessTracker(clock);
 });
 
 async function pass(seconds: number): Promise<void> {

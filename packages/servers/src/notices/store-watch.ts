@@ -4,14 +4,14 @@ import type { StoreState } from '@muster/core/recovery';
 /** The store counts as working for this long after a response. They normally come every 2 s. */
 export const worksForMs = 5000;
 /** Only a longer silence makes the store count as lost. Elections and maintenance are shorter. */
-const hiccupMs = 15_000;
+const lostAfterMs = 15_000;
 /** After an outage of this length, a server checks whether the cluster was restored meanwhile. */
 export const longOutageMs = 60_000;
 /** After a longer gap between two ticks, the process was stopped or the machine suspended. */
 const longestGapMs = 10_000;
 
 /** Tracks when the trusted store last responded. `tick` has to be called every few seconds. */
-export class StoreWatch {
+export class StoreLivenessTracker {
   readonly #clock: Clock;
   #answeredAt: number;
   /** When this process started or resumed. Silence before that does not count as an outage. */
@@ -41,7 +41,7 @@ export class StoreWatch {
     this.tick();
     const now = this.#clock.monotonic();
     if (this.#hasAnswered && now - this.#answeredAt < worksForMs) return 'works';
-    return now - Math.max(this.#answeredAt, this.#awakeSince) < hiccupMs ? 'unsure' : 'lost';
+    return now - Math.max(this.#answeredAt, this.#awakeSince) < lostAfterMs ? 'unsure' : 'lost';
   }
 
   /**

@@ -25,7 +25,7 @@ import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { urlOf } from '../../../host/src/config/membership.ts';
 import { acceptRestoredStore } from '../notices/accept-restored-store.ts';
 import { askMachines } from '../notices/ask-machines.ts';
-import type { MachineAnswer } from '../notices/ask-machines.ts';
+import type { MachineStoreReport } from '../notices/ask-machines.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import { ownKey, saveCertificates } from '../members/own-certificates.ts';
@@ -193,7 +193,7 @@ export class LoopbackMembers {
   }
 
   /** Asks a machine with the certificate of another one. */
-  async ask({ address }: Member, { tls }: Member): Promise<MachineAnswer | null> {
+  async ask({ address }: Member, { tls }: Member): Promise<MachineStoreReport | null> {
     return (await askMachines({ addresses: [address], tls, limitMs: 5000 })).get(address) ?? null;
   }
 

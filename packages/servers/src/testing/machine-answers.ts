@@ -1,9 +1,9 @@
 import type { Notice } from '@muster/core/recovery';
-import type { MachineAnswer } from '../notices/ask-machines.ts';
-import type { OpenNotice } from '../notices/notice-files.ts';
+import type { MachineStoreReport } from '../notices/ask-machines.ts';
+import type { VerifiedNotice } from '../notices/notice-files.ts';
 
 /** The notice of the restore with this number, which has made `s<number>` the server. */
-export function noticeNumber(number: number, changes: Partial<Notice> = {}): OpenNotice {
+export function noticeNumber(number: number, changes: Partial<Notice> = {}): VerifiedNotice {
   const firstRevision = 1000 * number;
   return {
     cluster: 'c',
@@ -18,7 +18,7 @@ export function noticeNumber(number: number, changes: Partial<Notice> = {}): Ope
 }
 
 /** By default, that of a worker of the first store, which it has lost. */
-export function answerOf(changes: Partial<MachineAnswer> = {}): MachineAnswer {
+export function answerOf(changes: Partial<MachineStoreReport> = {}): MachineStoreReport {
   return {
     machine: 'w',
     role: 'worker',

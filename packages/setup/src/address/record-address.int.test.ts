@@ -1,7 +1,7 @@
 // needs: packaged-etcd
 import { urlOf } from '../../../host/src/config/membership.ts';
 import { LoopbackMembers } from '../../../servers/src/testing/loopback-members.ts';
-import { moveMember } from './record-address.ts';
+import { changeMemberAddress } from './record-address.ts';
 
 test('a learner with a new address is never listed as a voter', async () => {
   const cluster = await LoopbackMembers.open();
@@ -20,8 +20,8 @@ test('a learner with a new address is never listed as a voter', async () => {
       await members.addLearner(urlOf(learner.address, 'peers'));
 
       const setup = { facts: { id: learner.id, hostname: 'm2' }, step: () => undefined };
-      await moveMember(setup, admin, moved.address);
-      await moveMember(setup, admin, moved.address);
+      await changeMemberAddress(setup, admin, moved.address);
+      await changeMemberAddress(setup, admin, moved.address);
       expect(await members.list()).toMatchObject([{ peerUrl: urlOf(voter.address, 'peers') }]);
       // The leader adds a learner for a server that is ready and has no member.
       expect((await roster.read()).servers[1]).toEqual({ ...seat, address: moved.address });

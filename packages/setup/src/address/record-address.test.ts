@@ -1,6 +1,6 @@
 import type { Server } from '@muster/registry';
 import { urlOf } from '../../../host/src/config/membership.ts';
-import { memberOfMachine, withAddress } from './record-address.ts';
+import { etcdMemberOfMachine, withServerAddress } from './record-address.ts';
 
 const servers: readonly Server[] = ['1', '2'].map((id) => ({
   machine: id,
@@ -13,13 +13,13 @@ const servers: readonly Server[] = ['1', '2'].map((id) => ({
 const seat = (address: string) => ({ machine: '1', hostname: 'm1', address });
 
 test('a server keeps its place at a new address, and a repetition writes nothing', () => {
-  const moved = withAddress(servers, seat('10.0.0.9'));
+  const moved = withServerAddress(servers, seat('10.0.0.9'));
   expect(moved).toEqual([{ ...servers[0], address: '10.0.0.9' }, servers[1]]);
-  expect(withAddress(moved, seat('10.0.0.9'))).toBe(moved);
+  expect(withServerAddress(moved, seat('10.0.0.9'))).toBe(moved);
 });
 
 test('the address of another server is refused', () => {
-  expect(() => withAddress(servers, seat('10.0.0.2'))).toThrow('the address of server m2');
+  expect(() => withServerAddress(servers, seat('10.0.0.2'))).toThrow('the address of server m2');
 });
 
 test('a member is found by its name, and by its address if it has never started', () => {
@@ -27,6 +27,6 @@ test('a member is found by its name, and by its address if it has never started'
     return { id, peerUrl: urlOf(address, 'peers'), clientUrl: null, isLearner: false };
   };
   const members = [member('b', '10.0.0.2'), { ...member('a', '10.0.0.9'), name: '1' }];
-  const ids = ['1', '2', '3'].map((id) => memberOfMachine(id, { servers }, members)?.id);
+  const ids = ['1', '2', '3'].map((id) => etcdMemberOfMachine(id, { servers }, members)?.id);
   expect(ids).toEqual(['a', 'b', undefined]);
 });

@@ -4,7 +4,7 @@ import { tlsPaths, urlOf } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
 import { memberOf, saveCertificates } from '@muster/servers';
 import { issue, publicKeyOf, readAuthorities } from '@muster/trust';
-import type { Connection } from '../setup/connection.ts';
+import type { EtcdConnection } from '../setup/connection.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 
@@ -12,7 +12,7 @@ type Seat = Pick<Server, 'machine' | 'hostname' | 'address'>;
 type MoveSetup = Pick<Setup, 'step'> & { readonly facts: Pick<Setup['facts'], 'id' | 'hostname'> };
 
 /** Finds a server's etcd member by name or by address, so it works during a change of address. */
-export function memberOfMachine(
+export function etcdMemberOfMachine(
   machine: string,
   { servers }: Pick<Roster, 'servers'>,
   members: readonly RaftMember[],
@@ -25,7 +25,7 @@ export function memberOfMachine(
  * Returns the list of servers with the new address of one of them.
  * @throws {SetupError} if another server has that address
  */
-export function withAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
+export function withServerAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
   const { machine, address } = seat;
   const other = servers.find((each) => each.address === address && each.machine !== machine);
   if (other !== undefined) {
@@ -43,13 +43,13 @@ export function withAddress(servers: readonly Server[], seat: Seat): readonly Se
  * last because its change wakes the leader, which adds a learner for a server without a member. If
  * the member is a learner, it is replaced in that way, and copies the data again.
  */
-export async function moveMember(
+export async function changeMemberAddress(
   { facts: { id: machine, hostname }, step }: MoveSetup,
-  { members, roster }: Pick<Connection, 'members' | 'roster'>,
+  { members, roster }: Pick<EtcdConnection, 'members' | 'roster'>,
   address: string,
 ): Promise<void> {
   step("changing the address of etcd's member");
-  const member = memberOfMachine(machine, await roster.read(), await members.list());
+  const member = etcdMemberOfMachine(machine, await roster.read(), await members.list());
   const peerUrl = urlOf(address, 'peers');
   if (member !== undefined && member.peerUrl !== peerUrl) {
     // After an update, etcd would list a learner as a voter, although it has no vote.
@@ -57,11 +57,16 @@ export async function moveMember(
     else await members.setPeerUrl(member.id, peerUrl);
   }
   step('changing the list of servers');
-  await roster.changeServers(({ servers }) => withAddress(servers, { machine, hostname, address }));
+  await roster.changeServers(({ servers }) =>
+    withServerAddress(servers, { machine, hostname, address }),
+  );
 }
 
 /** Reads this machine's certificate record. @throws {SetupError} if it is missing or revoked */
-export async function ownHolder({ facts }: Setup, { registry }: Connection): Promise<Holder> {
+export async function readOwnIdentity(
+  { facts }: Setup,
+  { registry }: EtcdConnection,
+): Promise<Holder> {
   const holder = await registry.access.holder(facts.id);
   if (holder !== null && holder.revoked === undefined) return holder;
   throw new SetupError(
@@ -70,15 +75,15 @@ export async function ownHolder({ facts }: Setup, { registry }: Connection): Pro
 }
 
 /** Reissues this server's certificates for an address, with the same key, etcd user and expiry. */
-export async function certifyAddress(
+export async function reissueCertificates(
   setup: Setup,
-  connection: Connection,
+  connection: EtcdConnection,
   address: string,
 ): Promise<void> {
   const { config, clock, step } = setup;
   const { access } = connection.registry;
   step('creating the certificates');
-  const before = await ownHolder(setup, connection);
+  const before = await readOwnIdentity(setup, connection);
   const holder = { ...before, address };
   if (before.address !== address && !(await access.writeHolder(holder))) {
     throw new SetupError('the certificates of this machine have just changed; run this again');

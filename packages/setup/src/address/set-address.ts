@@ -21,14 +21,19 @@ import {
 } from '@muster/servers';
 import { machineName } from '@muster/trust';
 import { chosenAddress, defaultAddress, portProblem } from '../setup/checks.ts';
-import { connect } from '../setup/connection.ts';
-import type { Connection } from '../setup/connection.ts';
-import { etcdAddress, wasRefused } from '../setup/find-original.ts';
-import { startMember, withoutMusterd } from '../setup/services.ts';
+import { connectToEtcd } from '../setup/connection.ts';
+import type { EtcdConnection } from '../setup/connection.ts';
+import { ownEtcdAddress, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
+import { startMusterd, withMusterdStopped } from '../setup/services.ts';
 import { SetupError, waitFor } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { certifyAddress, moveMember, ownHolder, withAddress } from './record-address.ts';
-import { tellMachines } from './tell-machines.ts';
+import {
+  changeMemberAddress,
+  readOwnIdentity,
+  reissueCertificates,
+  withServerAddress,
+} from './record-address.ts';
+import { announceNewAddress } from './announce-address.ts';
 
 const withoutMajority =
   'start the other servers; if they are lost or have new addresses too, run "musterctl recover" on one, and "musterctl join ADDRESS" on the others';
@@ -39,7 +44,7 @@ interface Move {
   readonly from: string;
   readonly to: string;
   /** A connection to etcd on the other servers, and on this one at its new address. */
-  readonly connection: Connection;
+  readonly connection: EtcdConnection;
 }
 
 /** Changes this machine's address in its cluster. An interrupted run can safely be repeated. */
@@ -57,25 +62,25 @@ export async function setAddress(setup: Setup, request: SetAddressRequest): Prom
   // etcd may have a third address, if an earlier run was interrupted.
   const ofEtcd = await new LocalEtcd(config.state).address();
   if (to === from && (ofEtcd ?? from) === from) {
-    await startMember(setup, membership);
+    await startMusterd(setup, membership);
     return say(`${facts.hostname} has the address ${to} already.`);
   }
-  const connection = await connect(setup, changed, { isByName: true });
+  const connection = await connectToEtcd(setup, changed, { isByName: true });
   const move = { membership, from, to, connection };
   await check(setup, move);
   await setup.ask(`Change the address of ${facts.hostname} from ${from} to ${to}?`);
 
-  const hasEtcd = etcdAddress(membership) !== null;
+  const hasEtcd = ownEtcdAddress(membership) !== null;
   const isOnlyVoter = hasEtcd && changed.servers.every((each) => each === to);
-  const { untold = [], unknown = [] } = await withoutMusterd(setup, async () => {
+  const { untold = [], unknown = [] } = await withMusterdStopped(setup, async () => {
     if (hasEtcd) await moveEtcd(setup, move);
-    if (membership.role === 'server') await certifyAddress(setup, connection, to);
-    const rest = isOnlyVoter ? await tellMachines(setup, connection, to) : null;
+    if (membership.role === 'server') await reissueCertificates(setup, connection, to);
+    const rest = isOnlyVoter ? await announceNewAddress(setup, connection, to) : null;
     setup.step('saving the address');
     await writeMembership(config.state, changed);
     return { ...rest };
   });
-  await startMember(setup, changed);
+  await startMusterd(setup, changed);
   say(`${facts.hostname} has the address ${to} now.`);
   if (untold.length > 0) {
     say(
@@ -112,12 +117,12 @@ async function check(setup: Setup, move: Move): Promise<void> {
       `machine.address is ${from} in musterd's configuration; change that first`,
     );
   }
-  if ((await wasRefused(setup)) || (await hasOriginal(setup, move))) {
+  if ((await wasRefusedAsDuplicate(setup)) || (await hasOriginal(setup, move))) {
     throw new SetupError(
       'another machine has the machine-id of this one; if this one is a copy, run "musterctl leave --force" here',
     );
   }
-  const hasEtcd = etcdAddress(membership) !== null;
+  const hasEtcd = ownEtcdAddress(membership) !== null;
   const isMoved = (await new LocalEtcd(config.state).address()) === to;
   for (const port of hasEtcd && !isMoved
     ? (['api', 'etcd', 'peers'] as const)
@@ -143,7 +148,7 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
     createApiClient({ endpoint: urlOf(from, 'api'), tls }).version(),
   ];
   // A server's etcd keeps running while its musterd is stopped.
-  if (etcdAddress(membership) !== null)
+  if (ownEtcdAddress(membership) !== null)
     asked.push(connection.maintenance.status(urlOf(from, 'etcd')));
   const hasAnswered = Promise.any(asked).then(
     () => true,
@@ -190,13 +195,13 @@ async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
     await waitFor(setup, { what: 'a majority of etcd', hint }, () =>
       connection.members.list().then(() => true),
     );
-    await ownHolder(setup, connection);
+    await readOwnIdentity(setup, connection);
     const { servers } = await connection.roster.read();
-    withAddress(servers, { machine: facts.id, hostname: facts.hostname, address: to });
+    withServerAddress(servers, { machine: facts.id, hostname: facts.hostname, address: to });
   } catch (error) {
     if (before !== null) await restartAt(before);
     throw error;
   }
-  await moveMember(setup, connection, to);
+  await changeMemberAddress(setup, connection, to);
   await connection.notices.announce();
 }

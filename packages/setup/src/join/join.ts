@@ -23,25 +23,25 @@ import {
   saveCertificates,
 } from '@muster/servers';
 import { fingerprintOf, parseToken } from '@muster/trust';
-import { chosenAddress, externalEtcd, portProblem, serverProblem } from '../setup/checks.ts';
-import { connect } from '../setup/connection.ts';
+import { checkCanRunEtcd, chosenAddress, parseExternalEtcd, portProblem } from '../setup/checks.ts';
+import { connectToEtcd } from '../setup/connection.ts';
 import {
-  boundCluster,
+  clusterIdOfLocalUnits,
   forgetOtherClusters,
-  foundingFile,
-  removeState,
+  initStateFile,
+  removeStateFiles,
 } from '../setup/local-state.ts';
-import { startMember, stopMusterd } from '../setup/services.ts';
+import { startMusterd, stopMusterd } from '../setup/services.ts';
 import { SetupError, waitFor } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { twoClusters } from './judge-rejoin.ts';
-import { askToJoin, NeedsTokenError, rejoin } from './rejoin.ts';
-import { followStore, revisionSinceRestore } from './switch-store.ts';
+import { splitClusterWarning } from './evaluate-rejoin.ts';
+import { confirmJoin, NeedsTokenError, rejoin } from './rejoin.ts';
+import { lastRevisionIfRestored, switchToStore } from './switch-store.ts';
 
 type TokenRequest = JoinRequest & { readonly token: string };
 
 /** How long to retry a server that responds with 503, even without `--wait`. */
-const busyLimitMs = 15_000;
+const busyTimeoutMs = 15_000;
 
 /** `when` is `again` if the machine was a member, and has switched to new servers or data. */
 interface Outcome {
@@ -57,7 +57,7 @@ export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { membership, when } = await retrying(setup, waitMs, () =>
     token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token }),
   );
-  await startMember(setup, membership);
+  await startMusterd(setup, membership);
   const { role, etcd, servers } = membership;
   const address = membership.address ?? (await addressTowardsAny(servers));
   const more =
@@ -92,13 +92,13 @@ async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
   try {
     if (setup.membership?.etcd === null) return await byCertificate(setup, request);
   } catch (error) {
-    if (!(error instanceof NeedsTokenError) && !isSilence(error)) throw error;
+    if (!(error instanceof NeedsTokenError) && !isUnavailable(error)) throw error;
     failure = error;
   }
   const valid = await validMembership(setup);
   if (failure instanceof NeedsTokenError) {
     // The machine's old servers accept it but the named one does not, so there are two clusters.
-    if (valid !== null) await askToJoin(setup, twoClusters(request.servers.join(', ')));
+    if (valid !== null) await confirmJoin(setup, splitClusterWarning(request.servers.join(', ')));
   } else if (valid !== null) return { membership: valid, when: 'already' };
   else if (failure !== null) throw failure;
   return { membership: await enrol(setup, request), when: 'now' };
@@ -116,12 +116,12 @@ async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<
 async function validMembership(setup: Setup): Promise<Membership | null> {
   const { membership, config, clock } = setup;
   if (membership === null || (await expiryProblem(config.state, clock.now())) !== null) return null;
-  const { registry } = await connect(setup, membership);
+  const { registry } = await connectToEtcd(setup, membership);
   const holder = await registry.access.holder(membership.machine).catch(() => null);
   return holder !== null && holder.revoked === undefined ? membership : null;
 }
 
-function isSilence(error: unknown): error is UnreachableError | ApiError {
+function isUnavailable(error: unknown): error is UnreachableError | ApiError {
   return error instanceof UnreachableError || (error instanceof ApiError && error.status === 503);
 }
 
@@ -132,9 +132,9 @@ async function retrying<T>(setup: Setup, waitMs: number, act: () => Promise<T>):
     try {
       return await act();
     } catch (error) {
-      if (!isSilence(error)) throw error;
+      if (!isUnavailable(error)) throw error;
       const isBusy = error instanceof ApiError;
-      if (clock.monotonic() - began >= Math.max(waitMs, isBusy ? busyLimitMs : 0)) throw error;
+      if (clock.monotonic() - began >= Math.max(waitMs, isBusy ? busyTimeoutMs : 0)) throw error;
       if (noted !== messageOf(error)) note(`waiting: ${messageOf(error)}`);
       noted = messageOf(error);
     }
@@ -155,10 +155,10 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const key = await ownKey(state);
   // The server evaluates these facts, because only it knows the token's role and cluster.
   const own = {
-    boundTo: await boundCluster(setup),
-    serverProblem: await serverProblem(setup, address),
+    boundTo: await clusterIdOfLocalUnits(setup),
+    serverProblem: await checkCanRunEtcd(setup, address),
     recordVersion,
-    actedOn: former === null ? 0 : await revisionSinceRestore(state),
+    actedOn: former === null ? 0 : await lastRevisionIfRestored(state),
   };
   step('asking for the certificates');
   const credentials = await joinCluster({
@@ -181,17 +181,17 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
     by: 'join',
     prefix: details.prefix,
     servers: details.servers,
-    etcd: externalEtcd(request, former?.etcd ?? details.etcd),
+    etcd: parseExternalEtcd(request, former?.etcd ?? details.etcd),
   };
-  const connection = await connect(setup, membership);
+  const connection = await connectToEtcd(setup, membership);
   const hint = 'let this machine through to that port, and run this command again';
   await waitFor(setup, { what: 'etcd', hint, limitMs: 10_000 }, () =>
     connection.roster.read().then(() => true),
   );
   await stopMusterd(setup);
   await forgetOtherClusters(setup, String(details['clusterId']));
-  await removeState(setup, foundingFile);
-  if (former?.etcd === null) await followStore(setup, membership, connection);
+  await removeStateFiles(setup, initStateFile);
+  if (former?.etcd === null) await switchToStore(setup, membership, connection);
   else await writeMembership(state, membership);
   return membership;
 }
@@ -214,7 +214,7 @@ async function untilCopied(
   membership: Membership & { readonly address: string },
   waitMs: number,
 ): Promise<string> {
-  const { members } = await connect(setup, membership);
+  const { members } = await connectToEtcd(setup, membership);
   const wait = {
     what: "this server's copy of the data",
     hint: `musterd keeps trying: all servers have to run and reach each other on ports ${ports.etcd} and ${ports.peers}; see journalctl -u muster-etcd`,

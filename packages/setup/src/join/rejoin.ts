@@ -17,16 +17,21 @@ import type { Membership } from '@muster/host';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster, Server } from '@muster/registry';
 import { endpointAddresses, memberOf, seatServer, stepDownFile } from '@muster/servers';
-import { certifyAddress, moveMember, ownHolder, withAddress } from '../address/record-address.ts';
+import {
+  changeMemberAddress,
+  readOwnIdentity,
+  reissueCertificates,
+  withServerAddress,
+} from '../address/record-address.ts';
 import { chosenAddress } from '../setup/checks.ts';
-import { connect } from '../setup/connection.ts';
-import type { Connection } from '../setup/connection.ts';
-import { findOriginal, wasRefused } from '../setup/find-original.ts';
-import { withoutMusterd } from '../setup/services.ts';
+import { connectToEtcd } from '../setup/connection.ts';
+import type { EtcdConnection } from '../setup/connection.ts';
+import { findDuplicateMachine, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
+import { withMusterdStopped } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { judgeRejoin } from './judge-rejoin.ts';
-import { followStore, isTrusted, ownStore } from './switch-store.ts';
+import { evaluateRejoin } from './evaluate-rejoin.ts';
+import { inspectOwnStore, isStoreTrusted, switchToStore } from './switch-store.ts';
 
 /** The cluster does not accept the certificates of this machine, so it needs a token. */
 export class NeedsTokenError extends SetupError {
@@ -40,7 +45,7 @@ export class NeedsTokenError extends SetupError {
 /** The store of the server that the operator has named. */
 interface Found {
   readonly server: string;
-  readonly connection: Connection;
+  readonly connection: EtcdConnection;
   readonly roster: Roster;
   /** The addresses of its voters. */
   readonly servers: readonly string[];
@@ -58,7 +63,7 @@ export async function rejoin(
 ): Promise<Membership | null> {
   const found = await findStore(setup, former, request.servers);
   const { connection, roster, servers } = found;
-  const isSameStore = await isTrusted(setup, { ...former, servers });
+  const isSameStore = await isStoreTrusted(setup, { ...former, servers });
   const isSeated =
     former.role === 'worker' || roster.servers.some(({ machine }) => machine === former.machine);
   const lost =
@@ -77,13 +82,13 @@ export async function rejoin(
   if (!isSameStore) await confirm(setup, former, found);
 
   const membership = { ...former, address, servers };
-  await withoutMusterd(setup, async () => {
+  await withMusterdStopped(setup, async () => {
     if (seat !== null && address !== null) {
-      await moveMember(setup, connection, address);
+      await changeMemberAddress(setup, connection, address);
       await connection.roster.changeServers(seat);
-      await certifyAddress(setup, connection, address);
+      await reissueCertificates(setup, connection, address);
     }
-    await followStore(setup, membership, connection);
+    await switchToStore(setup, membership, connection);
   });
   return membership;
 }
@@ -100,7 +105,7 @@ async function takeServers(
   const isUpToDate = isDeepStrictEqual(servers, former.servers.toSorted());
   if (isUpToDate && (await mark.load()) === null) return null;
   const membership = { ...former, servers };
-  await withoutMusterd(setup, async () => {
+  await withMusterdStopped(setup, async () => {
     await writeMembership(state, membership);
     await mark.remove();
   });
@@ -125,7 +130,11 @@ async function findStore(
   );
   // After a restore, the API also names the old servers, whose etcd may have other data.
   const { address: server } = await lookup(hostOf(url));
-  const connection = await connect(setup, { ...former, servers: [server] }, { isByName: true });
+  const connection = await connectToEtcd(
+    setup,
+    { ...former, servers: [server] },
+    { isByName: true },
+  );
   const roster = await connection.roster.read().catch((error: unknown) => {
     if (isPermissionDenied(error)) throw new NeedsTokenError('etcd does not let this machine in');
     throw new UnreachableError(
@@ -133,10 +142,10 @@ async function findStore(
     );
   });
   const isLeaving = roster.departures.get(former.machine) === 'remove';
-  if (isLeaving || (await ownHolder(setup, connection)).role !== former.role) throw unknown;
-  const original = (await wasRefused(setup))
+  if (isLeaving || (await readOwnIdentity(setup, connection)).role !== former.role) throw unknown;
+  const original = (await wasRefusedAsDuplicate(setup))
     ? 'another machine'
-    : await findOriginal(setup, connection, former);
+    : await findDuplicateMachine(setup, connection, former);
   if (original !== null) {
     throw new SetupError(
       `the machine-id of this machine is in use by ${original}; if this one is a copy, run "musterctl leave --force" here`,
@@ -150,19 +159,19 @@ async function findStore(
 /** Returns a function that puts this server, with this address, into the list of servers. */
 function seating({ facts }: Setup, address: string): (roster: Roster) => readonly Server[] {
   const seat = { machine: facts.id, hostname: facts.hostname, address };
-  return ({ servers }) => seatServer(withAddress(servers, seat), seat, () => true);
+  return ({ servers }) => seatServer(withServerAddress(servers, seat), seat, () => true);
 }
 
 async function confirm(setup: Setup, former: Membership, found: Found): Promise<void> {
   const { server, connection, roster } = found;
   const { restore } = (await connection.registry.units.cluster()).snapshot();
-  const own = await ownStore(setup, former);
-  const verdict = judgeRejoin({ server, restore, revision: roster.revision, own });
+  const own = await inspectOwnStore(setup, former);
+  const verdict = evaluateRejoin({ server, restore, revision: roster.revision, own });
   if (verdict.type === 'refused') throw new SetupError(verdict.reason);
-  if (verdict.type === 'ask') await askToJoin(setup, verdict.reason);
+  if (verdict.type === 'ask') await confirmJoin(setup, verdict.reason);
 }
 
-export async function askToJoin({ membership, note, ask }: Setup, reason: string): Promise<void> {
+export async function confirmJoin({ membership, note, ask }: Setup, reason: string): Promise<void> {
   note(reason);
   const data = membership?.role === 'server' ? " This server's data is set aside." : '';
   await ask(`Units keep running.${data} Join?`);

@@ -4,19 +4,19 @@ import type { Membership } from '@muster/host';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
 import { actedOnOf } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd, stepDownFile } from '@muster/servers';
-import { memberOfMachine } from '../address/record-address.ts';
-import { connect } from '../setup/connection.ts';
-import type { Connection } from '../setup/connection.ts';
+import { etcdMemberOfMachine } from '../address/record-address.ts';
+import { connectToEtcd } from '../setup/connection.ts';
+import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
-import type { Rejoin } from './judge-rejoin.ts';
+import type { RejoinFacts } from './evaluate-rejoin.ts';
 
 /**
  * Whether musterd would trust the store of these servers.
  * @throws {StoreUnavailableError}
  */
-export async function isTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
+export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
   const known = await new StoreIdentityFile(setup.config.state).load();
-  const { registry } = await connect(setup, cluster, { known });
+  const { registry } = await connectToEtcd(setup, cluster, { known });
   try {
     await registry.access.holder(cluster.machine);
     return true;
@@ -27,11 +27,14 @@ export async function isTrusted(setup: Setup, cluster: Membership): Promise<bool
 }
 
 /** Returns the state of the store that this machine has used so far. */
-export async function ownStore(setup: Setup, membership: Membership): Promise<Rejoin['own']> {
+export async function inspectOwnStore(
+  setup: Setup,
+  membership: Membership,
+): Promise<RejoinFacts['own']> {
   const known = await new StoreIdentityFile(setup.config.state).load();
   // One of the addresses may lead to the other store now.
   const answers = membership.servers.map((server) =>
-    isTrusted(setup, { ...membership, servers: [server] }).catch(() => false),
+    isStoreTrusted(setup, { ...membership, servers: [server] }).catch(() => false),
   );
   return {
     restore: known?.restore ?? null,
@@ -41,7 +44,7 @@ export async function ownStore(setup: Setup, membership: Membership): Promise<Re
 }
 
 /** Returns the highest revision that this machine has acted on, or 0 if it knows of no restore. */
-export async function revisionSinceRestore(state: string): Promise<number> {
+export async function lastRevisionIfRestored(state: string): Promise<number> {
   const known = await new StoreIdentityFile(state).load();
   return known?.restore === undefined ? 0 : actedOnOf(known);
 }
@@ -50,18 +53,18 @@ export async function revisionSinceRestore(state: string): Promise<number> {
  * Writes the membership. If musterd does not trust its store, this also sets the old etcd data
  * aside and accepts the new store, so that the units here are kept. musterd must not be running.
  */
-export async function followStore(
+export async function switchToStore(
   setup: Setup,
   membership: Membership,
-  { registry, roster, members }: Connection,
+  { registry, roster, members }: EtcdConnection,
 ): Promise<void> {
   const { config, step } = setup;
   const { state } = config;
-  if (await isTrusted(setup, membership)) {
+  if (await isStoreTrusted(setup, membership)) {
     await writeMembership(state, membership);
     return stepDownFile(state).remove();
   }
-  const own = memberOfMachine(membership.machine, await roster.read(), await members.list());
+  const own = etcdMemberOfMachine(membership.machine, await roster.read(), await members.list());
   // If this machine's etcd is a part of the new store, its data is not old.
   if (own === undefined || !(await members.answers(own))) {
     step("setting etcd's data aside");

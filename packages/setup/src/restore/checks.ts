@@ -7,11 +7,11 @@ import type { Membership } from '@muster/host';
 import type { SavedCluster } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
 import { fingerprintOf } from '@muster/trust';
-import { chosenAddress, defaultAddress, portProblem, serverProblem } from '../setup/checks.ts';
-import { boundCluster } from '../setup/local-state.ts';
+import { checkCanRunEtcd, chosenAddress, defaultAddress, portProblem } from '../setup/checks.ts';
+import { clusterIdOfLocalUnits } from '../setup/local-state.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import type { NewServer } from './stage-data.ts';
+import type { NewServer } from './stage-snapshot.ts';
 
 /** The clocks of two machines may differ by this much. */
 const skewMs = 60_000;
@@ -24,7 +24,7 @@ const ownEtcdProblem =
  * @param request - null for a dry run, which checks nothing
  * @throws {SetupError}
  */
-export async function newServer(
+export async function checkNewServer(
   setup: Setup,
   request: { readonly address?: string } | null,
 ): Promise<NewServer> {
@@ -37,7 +37,7 @@ export async function newServer(
     (await chosenAddress(setup, request.address)) ?? former ?? (await defaultAddress());
   const problem =
     (address === former ? null : await portProblem(address, 'api')) ??
-    (await serverProblem(setup, address));
+    (await checkCanRunEtcd(setup, address));
   if (problem !== null) throw new SetupError(problem);
   // A mount point cannot be renamed, which would otherwise fail in the middle of the switch.
   const etcd = join(config.state, 'etcd');
@@ -51,7 +51,7 @@ export async function newServer(
 }
 
 /** Returns the membership of a server with data. @throws {SetupError} on any other machine */
-export function ownServer({ config, membership }: Setup): Membership {
+export function requireServerWithData({ config, membership }: Setup): Membership {
   if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
   if (membership?.role === 'server' && new LocalEtcd(config.state).hasData()) return membership;
   throw new SetupError(
@@ -65,7 +65,8 @@ export async function assertSameCluster(setup: Setup, saved: SavedCluster): Prom
   const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
   const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
   const isOtherCa = ca !== null && fingerprintOf(ca) !== fingerprintOf(saved.authorities.api.cert);
-  if (!isOtherCa && ((await boundCluster(setup)) ?? saved.clusterId) === saved.clusterId) return;
+  if (!isOtherCa && ((await clusterIdOfLocalUnits(setup)) ?? saved.clusterId) === saved.clusterId)
+    return;
   const leave = membership === null ? 'leave --force' : 'leave';
   throw new SetupError(
     `the backup is of the cluster ${saved.authorities.cluster}, and this machine belongs to another one; run "musterctl ${leave}" first`,
@@ -77,7 +78,7 @@ export async function assertSameCluster(setup: Setup, saved: SavedCluster): Prom
  * @returns when the backup was saved. For a plain snapshot, that is the last time in its records.
  * @throws {SetupError} if the clock is before that
  */
-export function assertClock(
+export function assertClockAfterBackup(
   { holders, machines }: SavedCluster,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
@@ -97,7 +98,7 @@ export function assertClock(
 }
 
 /** Reads a key file of the encryption tool age. Its errors never contain the key. */
-export async function readIdentity(path: string): Promise<string> {
+export async function readAgeKeyFile(path: string): Promise<string> {
   const secretKey = /AGE-SECRET-KEY-(?:PQ-)?1/;
   const bytes = await readFile(path).catch((error: unknown) => {
     throw new InvalidInputError(

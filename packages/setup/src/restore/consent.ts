@@ -4,25 +4,29 @@ import { storedTrees } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { headline, lackOfTrees, listed, namesOf } from './describe.ts';
-import { highestRevision, judgeRestore } from './judge-restore.ts';
-import type { Attempt, Survey, Verdict } from './judge-restore.ts';
-import type { NewServer, StagedData } from './stage-data.ts';
+import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
+import { evaluateRestore, highestRevision } from './evaluate-restore.ts';
+import type { ClusterSurvey, RestoreAttempt, RestoreVerdict } from './evaluate-restore.ts';
+import type { NewServer, StagedSnapshot } from './stage-snapshot.ts';
 
 /** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
 
-export interface Judged {
-  readonly survey: Survey;
-  readonly verdict: Verdict;
+export interface RestoreEvaluation {
+  readonly survey: ClusterSurvey;
+  readonly verdict: RestoreVerdict;
 }
 
-export const overruled =
+export const forcedRestoreWarning =
   'The cluster works, or has newer data: --force gives that up. Units with OnPartition=stop may stop until "musterctl accept".';
 
 /** @throws {SetupError} if the restore is refused */
-export function judged(survey: Survey, attempt: Attempt, known: readonly KnownMachine[]): Judged {
-  const verdict = judgeRestore(survey, attempt);
+export function evaluateRestoreOrThrow(
+  survey: ClusterSurvey,
+  attempt: RestoreAttempt,
+  known: readonly KnownMachine[],
+): RestoreEvaluation {
+  const verdict = evaluateRestore(survey, attempt);
   if (!('address' in verdict)) return { survey, verdict };
   const { type, address } = verdict;
   const name = known.find((each) => each.address === address)?.hostname;
@@ -36,20 +40,24 @@ export function judged(survey: Survey, attempt: Attempt, known: readonly KnownMa
 }
 
 /** Asks the operator to confirm. If that takes long, it evaluates again and returns the result. */
-export async function confirm(
+export async function confirmRestore(
   { ask, clock }: Setup,
   { hostname, address }: NewServer,
-  judge: () => Promise<Judged>,
-): Promise<Judged | null> {
+  evaluate: () => Promise<RestoreEvaluation>,
+): Promise<RestoreEvaluation | null> {
   const began = clock.monotonic();
   await ask(`Make ${hostname} (${address}) its only server?`);
-  return clock.monotonic() - began > freshMs ? judge() : null;
+  return clock.monotonic() - began > freshMs ? evaluate() : null;
 }
 
 /** Prints the summary and the warnings that precede the confirmation prompt. */
-export async function introduce(
+export async function printRestoreSummary(
   { config, facts, clock, say }: Setup,
-  found: Judged & { staged: StagedData; backup: UnpackedBackup; known: readonly KnownMachine[] },
+  found: RestoreEvaluation & {
+    staged: StagedSnapshot;
+    backup: UnpackedBackup;
+    known: readonly KnownMachine[];
+  },
 ): Promise<void> {
   const {
     staged: { saved },
@@ -64,11 +72,13 @@ export async function introduce(
   const wasServer = saved.holders.some(({ name, role }) => name === facts.id && role === 'server');
   const servers =
     answering.length > 0
-      ? `It has no majority. "musterctl recover" on ${namesOf(answering)} may keep newer data.`
+      ? `It has no majority. "musterctl recover" on ${formatHostnames(answering)} may keep newer data.`
       : `None of its ${wasServer ? 'other ' : ''}servers answers.`;
-  say(`${headline(saved, backup, clock.now())} ${verdict.type === 'forced' ? overruled : servers}`);
+  say(
+    `${backupHeadline(saved, backup, clock.now())} ${verdict.type === 'forced' ? forcedRestoreWarning : servers}`,
+  );
   if (verdict.type === 'free')
-    for (const line of unusedOwnData(config.state, found.survey)) say(line);
+    for (const line of unusedDataWarning(config.state, found.survey)) say(line);
   const ids = new Set(saved.holders.map(({ name }) => name));
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const newer = new Set(
@@ -76,15 +86,18 @@ export async function introduce(
   );
   if (newer.size > 0) {
     say(
-      `The backup does not know ${listed([...newer])}. Join these machines again, with a new token.`,
+      `The backup does not know ${formatList([...newer])}. Join these machines again, with a new token.`,
     );
   }
   const trees = [...backup.trees.map(({ digest }) => digest), ...(await storedTrees(config.state))];
-  for (const line of lackOfTrees(saved, trees)) say(line);
+  for (const line of missingTreesWarning(saved, trees)) say(line);
 }
 
 /** Returns a warning if the backup would replace local data that `recover` could use. */
-export function unusedOwnData(state: string, { ownStore }: Pick<Survey, 'ownStore'>): string[] {
+export function unusedDataWarning(
+  state: string,
+  { ownStore }: Pick<ClusterSurvey, 'ownStore'>,
+): string[] {
   if (ownStore !== null || !new LocalEtcd(state).hasData()) return [];
   return [
     'This server still has its own data, which may be newer: "musterctl recover" keeps that.',
@@ -92,7 +105,10 @@ export function unusedOwnData(state: string, { ownStore }: Pick<Survey, 'ownStor
 }
 
 /** Returns a warning if the server at `address` may have missed the cluster's last writes. */
-export function lagOfOwnData(survey: Pick<Survey, 'reports'>, address: string): string[] {
+export function staleDataWarning(
+  survey: Pick<ClusterSurvey, 'reports'>,
+  address: string,
+): string[] {
   const own = survey.reports.get(address)?.data?.revision;
   if (own === undefined || highestRevision(survey) <= own) return [];
   return [

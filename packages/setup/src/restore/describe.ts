@@ -15,17 +15,17 @@ function counted(count: number, noun: string): string {
 }
 
 /** Returns `a, b and c`. A long list ends with the number of the others. */
-export function listed(names: readonly string[]): string {
+export function formatList(names: readonly string[]): string {
   const all = names.length > 11 ? [...names.slice(0, 10), `${names.length - 10} more`] : names;
   return all.length < 2 ? all.join('') : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`;
 }
 
-export function namesOf(machines: readonly Pick<KnownMachine, 'hostname'>[]): string {
-  return listed(machines.map(({ hostname }) => hostname));
+export function formatHostnames(machines: readonly Pick<KnownMachine, 'hostname'>[]): string {
+  return formatList(machines.map(({ hostname }) => hostname));
 }
 
 /** Returns a line like `Cluster m1, saved 3 hours ago.` */
-export function headline(
+export function backupHeadline(
   { authorities }: SavedCluster,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
@@ -38,7 +38,7 @@ export function headline(
 }
 
 /** Returns the lines with which `--dry-run` describes a backup. */
-export function contentsOf(saved: SavedCluster, backup: UnpackedBackup): string[] {
+export function describeBackupContents(saved: SavedCluster, backup: UnpackedBackup): string[] {
   const { manifest, trees, snapshotBytes } = backup;
   const valid = saved.holders.filter(({ revoked }) => revoked === undefined);
   const machines = (role: string): string[] =>
@@ -52,9 +52,9 @@ export function contentsOf(saved: SavedCluster, backup: UnpackedBackup): string[
   const rows = {
     ...origin,
     Database: formatBytes(snapshotBytes),
-    Servers: listed(machines('server').toSorted()),
-    Workers: listed(machines('worker').toSorted()),
-    Logins: listed(people),
+    Servers: formatList(machines('server').toSorted()),
+    Workers: formatList(machines('worker').toSorted()),
+    Logins: formatList(people),
     Units: saved.counts.units,
     Credentials: saved.counts.credentials,
     Files: trees.length === 0 ? '' : `${counted(trees.length, 'tree')}, ${size}`,
@@ -63,7 +63,7 @@ export function contentsOf(saved: SavedCluster, backup: UnpackedBackup): string[
 }
 
 /** Returns a warning if units need trees that are not in `present`. */
-export function lackOfTrees({ trees }: SavedCluster, present: readonly string[]): string[] {
+export function missingTreesWarning({ trees }: SavedCluster, present: readonly string[]): string[] {
   const have = new Set(present);
   const lacking = trees.filter((digest) => !have.has(digest)).length;
   if (lacking === 0) return [];
@@ -73,9 +73,12 @@ export function lackOfTrees({ trees }: SavedCluster, present: readonly string[])
 }
 
 /** Returns a line like `w1 is back; m1 and m2 are not.`, or '' if there are no machines. */
-export function whoIsBack(machines: readonly KnownMachine[], back: ReadonlySet<string>): string {
+export function describeReturnedMachines(
+  machines: readonly KnownMachine[],
+  back: ReadonlySet<string>,
+): string {
   const subject = (some: readonly KnownMachine[]): string =>
-    `${namesOf(some)} ${some.length === 1 ? 'is' : 'are'}`;
+    `${formatHostnames(some)} ${some.length === 1 ? 'is' : 'are'}`;
   const here = machines.filter(({ id }) => back.has(id));
   const away = machines.filter(({ id }) => !back.has(id));
   if (away.length === 0) return here.length === 0 ? '' : `${subject(here)} back.`;

@@ -7,14 +7,14 @@ import type { EtcdAdmin } from '@muster/registry';
 import { put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
-import { startChild } from './private-etcd.ts';
-import type { Child, Workplace } from './private-etcd.ts';
-import { replayLog } from './own-data.ts';
+import { startEtcdProgram } from './private-etcd.ts';
+import type { EtcdProcess, RestoreWorkspace } from './private-etcd.ts';
+import { replayRaftLog } from './own-data.ts';
 
 jest.setTimeout(120_000);
 
-let place: Workplace;
-const children: Child[] = [];
+let place: RestoreWorkspace;
+const children: EtcdProcess[] = [];
 /** The revision of the last write that was acknowledged. */
 let acknowledged = 0;
 
@@ -24,8 +24,8 @@ async function member(name: string): Promise<{ name: string; client: string; pee
 }
 type Member = Awaited<ReturnType<typeof member>>;
 
-function start({ name, client, peer }: Member, all: readonly Member[], state: string): Child {
-  const child = startChild(place, ['etcd'], {
+function start({ name, client, peer }: Member, all: readonly Member[], state: string): EtcdProcess {
+  const child = startEtcdProgram(place, ['etcd'], {
     name,
     'data-dir': name,
     'listen-client-urls': client,
@@ -72,7 +72,7 @@ afterAll(async () => {
 });
 
 async function revisionOf(database: string): Promise<number> {
-  const status = startChild(place, ['etcdutl', 'snapshot', 'status', database], {
+  const status = startEtcdProgram(place, ['etcdutl', 'snapshot', 'status', database], {
     'write-out': 'json',
   });
   return JSON.parse(await status.output()).revision;
@@ -81,7 +81,7 @@ async function revisionOf(database: string): Promise<number> {
 async function replayed(name: string): Promise<number> {
   const directory = join(place.directory, `work-${name}`);
   await mkdir(directory, { recursive: true });
-  return revisionOf(await replayLog({ ...place, directory }, join(place.directory, name)));
+  return revisionOf(await replayRaftLog({ ...place, directory }, join(place.directory, name)));
 }
 
 test.each(['a', 'learner'])('after a SIGKILL, %s has every acknowledged write', async (name) => {

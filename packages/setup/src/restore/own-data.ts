@@ -5,26 +5,26 @@ import { randomUUID } from 'node:crypto';
 import { systemctl } from '@muster/host';
 import { commitWholeLog } from '@muster/registry';
 import { etcdService } from '@muster/servers';
-import { isolated, startChild } from './private-etcd.ts';
-import type { Workplace } from './private-etcd.ts';
+import { isolatedEtcdFlags, startEtcdProgram } from './private-etcd.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
 import { runOrThrow } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { assertRoom } from './stage-data.ts';
+import { assertDiskSpace } from './stage-snapshot.ts';
 
 /**
  * Stops this server's etcd, and calls `use` with a copy of its database that has all writes. etcd
  * stays stopped meanwhile, because it could accept writes that the copy lacks.
  */
-export async function withOwnData(
+export async function withOwnDatabaseCopy(
   { config, step }: Setup,
-  place: Workplace,
+  place: RestoreWorkspace,
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
   const bytes = Number.parseInt(await runOrThrow('du', '--summarize', '--block-size=1', data), 10);
   // The restored data is no larger than its source.
-  await assertRoom(place, 2 * bytes);
-  const giveBack = await promiseEtcdBack(config.runtime);
+  await assertDiskSpace(place, 2 * bytes);
+  const restartEtcd = await ensureEtcdRestart(config.runtime);
   try {
     step('stopping etcd');
     await systemctl('stop', etcdService);
@@ -33,9 +33,9 @@ export async function withOwnData(
     const cp = ['cp', '--archive', '--dereference', data, copy];
     await runOrThrow('setpriv', '--pdeathsig', 'KILL', ...cp);
     step("applying etcd's log");
-    await use(await replayLog(place, copy));
+    await use(await replayRaftLog(place, copy));
   } finally {
-    await giveBack();
+    await restartEtcd();
   }
 }
 
@@ -44,7 +44,7 @@ export async function withOwnData(
  * waits for the lock that this process holds. During the switch of files, systemd skips that start.
  * @returns a function that starts etcd now
  */
-async function promiseEtcdBack(runtime: string): Promise<() => Promise<void>> {
+async function ensureEtcdRestart(runtime: string): Promise<() => Promise<void>> {
   const isRunning = await systemctl('is-active', etcdService).then(
     () => true,
     () => false,
@@ -68,7 +68,7 @@ const metricsSocket = 'metrics.sock:0';
  * @param data - a copy of the member's data directory
  * @returns the path of the database
  */
-export async function replayLog(place: Workplace, data: string): Promise<string> {
+export async function replayRaftLog(place: RestoreWorkspace, data: string): Promise<string> {
   await runUntilApplied(place, data, 0);
   await runUntilApplied(place, data, await commitWholeLog(data));
   return join(data, 'member/snap/db');
@@ -79,9 +79,13 @@ export async function replayLog(place: Workplace, data: string): Promise<string>
  * quorum, so it serves no client and cannot stop gracefully. Its progress is therefore read from
  * its metrics, and it commits each write to disk at once.
  */
-async function runUntilApplied(place: Workplace, data: string, index: number): Promise<void> {
-  const child = startChild(place, ['etcd'], {
-    ...isolated,
+async function runUntilApplied(
+  place: RestoreWorkspace,
+  data: string,
+  index: number,
+): Promise<void> {
+  const child = startEtcdProgram(place, ['etcd'], {
+    ...isolatedEtcdFlags,
     'data-dir': data,
     'listen-client-urls': 'unix://client.sock:0',
     'advertise-client-urls': 'http://127.0.0.1:1',
@@ -95,7 +99,7 @@ async function runUntilApplied(place: Workplace, data: string, index: number): P
   }
 }
 
-async function appliedIndex({ directory }: Workplace): Promise<number> {
+async function appliedIndex({ directory }: RestoreWorkspace): Promise<number> {
   const options = { socketPath: join(directory, metricsSocket), path: '/metrics', agent: false };
   const page = await new Promise<string>((resolve, reject) => {
     const signal = AbortSignal.timeout(5000);

@@ -10,14 +10,14 @@ import { issueThrowawayRoot } from '@muster/trust';
 import { SetupError } from '../setup/setup.ts';
 
 /** The work directory and the etcd program of a restore. Staging changes no file elsewhere. */
-export interface Workplace {
+export interface RestoreWorkspace {
   readonly directory: string;
   /** The path of etcd. etcdutl is in the same directory. */
   readonly etcd: string;
 }
 
 /** A process of etcd or etcdutl. It ends with this process, even after a crash. */
-export interface Child {
+export interface EtcdProcess {
   /** Resolves with its standard output. @throws {SetupError} if it fails */
   readonly output: () => Promise<string>;
   /** Polls `probe` until it returns true, ignoring its errors. Throws if the process exits. */
@@ -26,23 +26,23 @@ export interface Child {
 }
 
 /** A database of some gigabytes takes minutes to open on a slow disk. */
-const startLimitMs = 600_000;
+const startTimeoutMs = 600_000;
 /** setpriv(1) exits with this status if the program does not exist. */
 const notFoundStatus = 127;
 
 /** Flags for an etcd that no other member can reach, and that has no quota. */
-export const isolated = {
+export const isolatedEtcdFlags = {
   'listen-peer-urls': 'unix://peer.sock:0',
   'quota-backend-bytes': -1,
   'enable-grpc-gateway': false,
   'log-level': 'error',
 };
 
-export function startChild(
-  { directory, etcd }: Workplace,
+export function startEtcdProgram(
+  { directory, etcd }: RestoreWorkspace,
   [program, ...words]: readonly ['etcd' | 'etcdutl', ...string[]],
   options: Readonly<Record<string, string | number | boolean>>,
-): Child {
+): EtcdProcess {
   const path = program === 'etcd' ? etcd : `${etcd}utl`;
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
   // Inherited ETCD_… variables would configure etcd. setpriv(1) kills it when this process dies.
@@ -78,7 +78,7 @@ export function startChild(
         const result = await probe().catch(messageOf);
         if (result === true) return;
         if (hasEnded) throw failure();
-        if (performance.now() - began < startLimitMs) continue;
+        if (performance.now() - began < startTimeoutMs) continue;
         const why = result === false ? '' : ` (${result})`;
         throw new SetupError(`etcd has not opened the data${why}; run this command again`);
       }
@@ -96,16 +96,16 @@ export function startChild(
  * @returns the process, which may not answer yet, and the options of its client
  */
 export async function startPrivateEtcd(
-  place: Workplace,
+  place: RestoreWorkspace,
   { data, name }: { readonly data: string; readonly name: string },
-): Promise<{ readonly child: Child; readonly options: EtcdOptions }> {
+): Promise<{ readonly child: EtcdProcess; readonly options: EtcdOptions }> {
   const { ca, cert, key } = await issueThrowawayRoot(Date.now());
   await mkdir(join(place.directory, 'private'), { recursive: true, mode: 0o700 });
   for (const [file, text] of Object.entries({ ca, cert, key }))
     await writeFile(join(place.directory, 'private', file), text, { mode: 0o600 });
   const url = `https://127.0.0.1:${await freePort()}`;
-  const child = startChild(place, ['etcd'], {
-    ...isolated,
+  const child = startEtcdProgram(place, ['etcd'], {
+    ...isolatedEtcdFlags,
     name,
     'data-dir': data,
     'listen-client-urls': url,

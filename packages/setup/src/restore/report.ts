@@ -4,13 +4,13 @@ import { readMembership } from '@muster/host';
 import { storedTrees } from '@muster/provision';
 import { RestoredData } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
-import { localApi, startMember } from '../setup/services.ts';
+import { localApiClient, startMusterd } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { lackOfTrees, namesOf, whoIsBack } from './describe.ts';
-import { atEtcd } from './survey.ts';
+import { describeReturnedMachines, formatHostnames, missingTreesWarning } from './describe.ts';
+import { withEtcdAdmin } from './survey.ts';
 
-const workersLimitMs = 30_000;
+const workersTimeoutMs = 30_000;
 
 /**
  * Waits for the new server and its workers, and prints the next steps. All of that is read from the
@@ -24,8 +24,8 @@ export async function reportRestore(setup: Setup): Promise<void> {
     throw new SetupError(`${state} has no membership of a server; run this command again`);
   }
   const { prefix, address } = membership;
-  await startMember(setup, membership);
-  const { saved, lockedOut } = await atEtcd(
+  await startMusterd(setup, membership);
+  const { saved, lockedOut } = await withEtcdAdmin(
     { state, prefix, address },
     async ({ store, users }) => {
       const read = await new RestoredData(store, prefix).read();
@@ -49,14 +49,16 @@ export async function reportRestore(setup: Setup): Promise<void> {
   const join = `"musterctl join ${address}"`;
 
   say(`${facts.hostname} (${address}) is the only server now.`);
-  say(`${whoIsBack(machines, back)} No unit changes before "musterctl accept".`.trim());
-  if (joining.length > 0) say(`To bring ${namesOf(joining)} back, run ${join} there.`);
+  say(
+    `${describeReturnedMachines(machines, back)} No unit changes before "musterctl accept".`.trim(),
+  );
+  if (joining.length > 0) say(`To bring ${formatHostnames(joining)} back, run ${join} there.`);
   if (tooOld.length > 0) {
     say(
-      `etcd is closed to ${namesOf(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,
+      `etcd is closed to ${formatHostnames(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,
     );
   }
-  for (const line of lackOfTrees(saved, await storedTrees(state))) say(line);
+  for (const line of missingTreesWarning(saved, await storedTrees(state))) say(line);
   if (fileHash !== null)
     say('Revoke again the certificates that you have revoked since the backup.');
 }
@@ -67,19 +69,19 @@ async function untilBack(
   workers: readonly KnownMachine[],
 ): Promise<ReadonlySet<string>> {
   const { clock, step } = setup;
-  const client = localApi(setup);
+  const client = localApiClient(setup);
   const began = clock.monotonic();
   for (let shown = ''; ; await sleep(250)) {
     // A musterd that has just read a large cluster may be too busy to answer.
     const machines = await client.machines().catch((error: unknown) => {
-      if (clock.monotonic() - began >= workersLimitMs) throw error;
+      if (clock.monotonic() - began >= workersTimeoutMs) throw error;
       return null;
     });
     if (machines === null) continue;
     const present = machines.filter(({ awaySince }) => awaySince === null);
     const back = new Set(present.map(({ id }) => id));
-    const awaited = namesOf(workers.filter(({ id }) => !back.has(id)));
-    if (awaited === '' || clock.monotonic() - began >= workersLimitMs) return back;
+    const awaited = formatHostnames(workers.filter(({ id }) => !back.has(id)));
+    if (awaited === '' || clock.monotonic() - began >= workersTimeoutMs) return back;
     if (awaited !== shown) step(`waiting for ${awaited}`);
     shown = awaited;
   }

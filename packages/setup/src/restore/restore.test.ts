@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
-import { readIdentity } from './checks.ts';
-import { startChild } from './private-etcd.ts';
+import { readAgeKeyFile } from './checks.ts';
+import { startEtcdProgram } from './private-etcd.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'muster-restore-'));
 afterAll(() => rmSync(top, { recursive: true }));
@@ -14,11 +14,11 @@ test('a command that ends before the mark leaves no keys, and after it all files
   await writeBackup(join(top, 'backup'));
   const script = bundleScript(
     `import { unpackBackup } from '@muster/backup';
-    import { inWorkDirectory, workDirectory, writeMark } from './setup/src/restore/work-directory.ts';
+    import { inWorkDirectory, restoreWorkDirectory, writePendingRestore } from './setup/src/restore/work-directory.ts';
     const [state, end, when] = process.argv.slice(2);
     inWorkDirectory(state, async () => {
-      await unpackBackup({ path: 'backup', identities: [], directory: workDirectory(state) });
-      if (when === 'marked') await writeMark(state, { member: {} });
+      await unpackBackup({ path: 'backup', identities: [], directory: restoreWorkDirectory(state) });
+      if (when === 'marked') await writePendingRestore(state, { member: {} });
       if (end === 'exit') process.exit(7);
       process.kill(process.pid, end);
       await new Promise((resolve) => setTimeout(resolve, 20_000));
@@ -41,7 +41,11 @@ test('a command that ends before the mark leaves no keys, and after it all files
 }, 120_000);
 
 test('a missing etcdutl is not taken for a damaged backup', async () => {
-  const child = startChild({ directory: top, etcd: join(top, 'etcd') }, ['etcdutl', 'version'], {});
+  const child = startEtcdProgram(
+    { directory: top, etcd: join(top, 'etcd') },
+    ['etcdutl', 'version'],
+    {},
+  );
   await expect(child.output()).rejects.toThrow('etcdutl is not installed');
 });
 
@@ -51,19 +55,19 @@ describe('the file of --identity', () => {
   test.each(['utf8', 'utf16le'] as const)('is read as Windows saves it in %s', async (encoding) => {
     const text = `# created: today\r\n${(await newKey()).identity}\r\n`;
     writeFileSync(path, `\uFEFF${text}`, encoding);
-    expect(await readIdentity(path)).toBe(text);
+    expect(await readAgeKeyFile(path)).toBe(text);
   });
 
   test.each(['', '# created: today\n', 'age1public\n'])(
     'is named if it has only %j',
     async (text) => {
       writeFileSync(path, text);
-      await expect(readIdentity(path)).rejects.toThrow(`--identity ${path} has no secret key`);
+      await expect(readAgeKeyFile(path)).rejects.toThrow(`--identity ${path} has no secret key`);
     },
   );
 
   test('is not named if its name is the key', async () => {
-    await expect(readIdentity(join(top, (await newKey()).identity))).rejects.toThrow(
+    await expect(readAgeKeyFile(join(top, (await newKey()).identity))).rejects.toThrow(
       /^--identity takes the name of a key file, not the key itself$/,
     );
   });

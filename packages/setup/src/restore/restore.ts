@@ -5,21 +5,26 @@ import { etcdProgram, etcdService } from '@muster/servers';
 import { musterdService } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { newServer, ownServer, readIdentity } from './checks.ts';
-import { confirm, judged, lagOfOwnData, overruled } from './consent.ts';
-import type { Judged } from './consent.ts';
-import { contentsOf, headline, lackOfTrees } from './describe.ts';
-import { withOwnData } from './own-data.ts';
-import { prepareServer } from './prepare-server.ts';
-import type { Workplace } from './private-etcd.ts';
+import { checkNewServer, readAgeKeyFile, requireServerWithData } from './checks.ts';
+import {
+  confirmRestore,
+  evaluateRestoreOrThrow,
+  forcedRestoreWarning,
+  staleDataWarning,
+} from './consent.ts';
+import type { RestoreEvaluation } from './consent.ts';
+import { backupHeadline, describeBackupContents, missingTreesWarning } from './describe.ts';
+import { withOwnDatabaseCopy } from './own-data.ts';
+import { stageNewServer } from './stage-server.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
 import { reportRestore } from './report.ts';
-import { stageData } from './stage-data.ts';
+import { stageSnapshot } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
-import { readMark, switchFiles } from './switch-files.ts';
-import type { Services } from './switch-files.ts';
-import { inWorkDirectory, workDirectory } from './work-directory.ts';
+import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
+import type { ServiceControl } from './switch-files.ts';
+import { inWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 
-const services: Services = {
+const services: ServiceControl = {
   stop: () => systemctl('stop', musterdService, etcdService),
   enable: () => systemctl('enable', musterdService, etcdService),
   start: () => systemctl('start', '--no-block', musterdService, etcdService),
@@ -36,9 +41,9 @@ export async function restore(
   const { state } = setup.config;
   const file = request.verb === 'restore' ? request.file : null;
   const isDryRun = request.verb === 'restore' && request.isDryRun;
-  const interrupted = await readMark(state);
+  const interrupted = await readPendingRestore(state);
   if (interrupted === null) {
-    const place = { directory: workDirectory(state), etcd: etcdProgram() };
+    const place = { directory: restoreWorkDirectory(state), etcd: etcdProgram() };
     await inWorkDirectory(state, () =>
       request.verb === 'restore'
         ? fromBackup(setup, request, place)
@@ -48,16 +53,20 @@ export async function restore(
     const command = interrupted.file === null ? 'recover' : `restore ${interrupted.file}`;
     throw new SetupError(`"musterctl ${command}" was interrupted here; run that again first`);
   }
-  const mark = await readMark(state);
-  if (mark !== null) await switchFiles(setup, { state, mark, services });
+  const mark = await readPendingRestore(state);
+  if (mark !== null) await switchToStagedFiles(setup, { state, mark, services });
   if (!isDryRun) await reportRestore(setup);
 }
 
-async function fromBackup(setup: Setup, request: RestoreRequest, place: Workplace): Promise<void> {
+async function fromBackup(
+  setup: Setup,
+  request: RestoreRequest,
+  place: RestoreWorkspace,
+): Promise<void> {
   const { config, membership, clock, step, say } = setup;
   const { file, isForced } = request;
-  const server = await newServer(setup, request.isDryRun ? null : request);
-  const identities = await Promise.all(request.identityFiles.map(readIdentity));
+  const server = await checkNewServer(setup, request.isDryRun ? null : request);
+  const identities = await Promise.all(request.identityFiles.map(readAgeKeyFile));
   step('checking the backup');
   let shown = 0;
   const onProgress = (bytes: number, total: number): void => {
@@ -69,7 +78,7 @@ async function fromBackup(setup: Setup, request: RestoreRequest, place: Workplac
   const prefix = unpacked.manifest?.prefix ?? membership?.prefix ?? config.etcd.prefix;
   const snapshot = unpacked.snapshotPath;
   if (!request.isDryRun) {
-    return prepareServer(setup, place, {
+    return stageNewServer(setup, place, {
       snapshot,
       prefix,
       server,
@@ -79,36 +88,50 @@ async function fromBackup(setup: Setup, request: RestoreRequest, place: Workplac
   }
   step('opening the data');
   const now = clock.now();
-  const { saved, close } = await stageData(place, { snapshot, prefix, server, above: 0, now });
+  const { saved, close } = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now });
   await close();
   const trees = unpacked.trees.map(({ digest }) => digest);
-  say(headline(saved, unpacked, now));
-  for (const line of [...contentsOf(saved, unpacked), ...lackOfTrees(saved, trees)]) say(line);
+  say(backupHeadline(saved, unpacked, now));
+  for (const line of [
+    ...describeBackupContents(saved, unpacked),
+    ...missingTreesWarning(saved, trees),
+  ])
+    say(line);
   say('The backup is whole. Nothing was changed.');
 }
 
 /** Recovers from local data. It surveys first, because stopping etcd may break a quorum. */
-async function fromOwnData(setup: Setup, request: RecoverRequest, place: Workplace): Promise<void> {
+async function fromOwnData(
+  setup: Setup,
+  request: RecoverRequest,
+  place: RestoreWorkspace,
+): Promise<void> {
   const { state } = setup.config;
-  const membership = ownServer(setup);
+  const membership = requireServerWithData(setup);
   const { prefix, servers } = membership;
-  const server = await newServer(setup, request);
+  const server = await checkNewServer(setup, request);
   const { isForced } = request;
   const others = [server.address];
-  const judge = async (): Promise<Judged> => {
+  const evaluate = async (): Promise<RestoreEvaluation> => {
     setup.step('asking the other servers');
     const options = { certificates: state, prefix, servers, others, state, membership };
     const survey = await surveyCluster(options);
     const ownRevision = survey.reports.get(server.address)?.data?.revision ?? null;
-    return judged(survey, { self: server, fileHash: null, isForced, ownRevision }, []);
+    return evaluateRestoreOrThrow(
+      survey,
+      { self: server, fileHash: null, isForced, ownRevision },
+      [],
+    );
   };
-  const first = await judge();
+  const first = await evaluate();
   if (first.verdict.type === 'done') return;
-  setup.say(first.verdict.type === 'forced' ? overruled : 'The cluster has no majority.');
+  setup.say(
+    first.verdict.type === 'forced' ? forcedRestoreWarning : 'The cluster has no majority.',
+  );
   if (first.verdict.type === 'free')
-    for (const line of lagOfOwnData(first.survey, server.address)) setup.say(line);
-  await confirm(setup, server, judge);
-  await withOwnData(setup, place, (snapshot) =>
-    prepareServer(setup, place, { snapshot, prefix, server, isForced, backup: null }),
+    for (const line of staleDataWarning(first.survey, server.address)) setup.say(line);
+  await confirmRestore(setup, server, evaluate);
+  await withOwnDatabaseCopy(setup, place, (snapshot) =>
+    stageNewServer(setup, place, { snapshot, prefix, server, isForced, backup: null }),
   );
 }

@@ -4,7 +4,7 @@ import type { Membership } from '@muster/host';
 import { isPermissionDenied, openEtcdAdmin, RestoredData } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { askMachines, readEtcdOptions, worksForMs } from '@muster/servers';
-import type { Report, Survey } from './judge-restore.ts';
+import type { ClusterSurvey, MachineReport } from './evaluate-restore.ts';
 
 interface SurveyOptions {
   /** A state directory with the certificates of a server of the cluster. */
@@ -18,10 +18,10 @@ interface SurveyOptions {
   readonly membership: Membership | null;
 }
 
-const answerLimitMs = 3000;
+const requestTimeoutMs = 3000;
 
 /** Asks all machines that can be found for the state of their store. It changes nothing. */
-export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
+export async function surveyCluster(options: SurveyOptions): Promise<ClusterSurvey> {
   const first = await surveyOnce(options);
   const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
   const isClaimed = [...first.reports.values()].some(({ isStoreWorking }) => isStoreWorking);
@@ -33,23 +33,29 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
   return { ...second, reports: new Map([...first.reports, ...second.reports]) };
 }
 
-async function surveyOnce(options: SurveyOptions): Promise<Survey> {
+async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   const { certificates, prefix, state, membership } = options;
   const ownAddress = membership?.role === 'server' ? membership.address : null;
   const tls = await readApiTls(tlsPaths(certificates, 'api'));
-  const reports = new Map<string, Report>();
+  const reports = new Map<string, MachineReport>();
   const majorities: string[] = [];
   const asked = new Set<string>();
   const probed = new Set([ownAddress]);
   const ask = async (addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) asked.add(address);
-    for (const [address, report] of await askMachines({ addresses, tls, limitMs: answerLimitMs }))
+    for (const [address, report] of await askMachines({
+      addresses,
+      tls,
+      limitMs: requestTimeoutMs,
+    }))
       if (report !== null) reports.set(address, report);
   };
   // etcd may work although no musterd says so: they may be stopped, or too old to be asked.
   const probe = async (address: string): Promise<void> => {
     probed.add(address);
-    const read = atEtcd({ state: certificates, prefix, address }, ({ roster }) => roster.read());
+    const read = withEtcdAdmin({ state: certificates, prefix, address }, ({ roster }) =>
+      roster.read(),
+    );
     // A denial also proves a quorum, because etcd checks the user only after confirming the read.
     if (await read.then(() => true, isPermissionDenied)) majorities.push(address);
   };
@@ -65,14 +71,14 @@ async function surveyOnce(options: SurveyOptions): Promise<Survey> {
     answers.flatMap(({ machines }) => machines.map(({ address }) => address)),
   );
   if (ownAddress === null) return { reports, majorities, ownStore: null };
-  const own = atEtcd({ state, prefix, address: ownAddress }, ({ store }) =>
+  const own = withEtcdAdmin({ state, prefix, address: ownAddress }, ({ store }) =>
     new RestoredData(store, prefix).read(),
   );
   return { reports, majorities, ownStore: await own.catch(() => null) };
 }
 
 /** Calls `use` with a connection to the etcd of one server. */
-export async function atEtcd<T>(
+export async function withEtcdAdmin<T>(
   { state, prefix, address }: { state: string; prefix: string; address: string },
   use: (admin: EtcdAdmin) => Promise<T>,
 ): Promise<T> {

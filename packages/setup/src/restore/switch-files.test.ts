@@ -10,10 +10,10 @@ import { storedTrees } from '../../../provision/src/files/store-files.ts';
 import { LocalEtcd } from '../../../servers/src/members/local-etcd.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
-import { stagedState } from './stage-data.ts';
-import { readMark, switchFiles } from './switch-files.ts';
-import type { Switch } from './switch-files.ts';
-import { workDirectory } from './work-directory.ts';
+import { stagedStateDirectory } from './stage-snapshot.ts';
+import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
+import type { PendingRestore } from './switch-files.ts';
+import { restoreWorkDirectory } from './work-directory.ts';
 
 jest.setTimeout(60_000);
 
@@ -35,15 +35,15 @@ function fill(directory: string, names: readonly string[], text: string): void {
 /** Returns the state directory of a server on which a restore is marked as ready. */
 async function marked(name: string): Promise<string> {
   const state = join(top, name);
-  const directory = workDirectory(state);
+  const directory = restoreWorkDirectory(state);
   fill(state, [...replaced, ...untouched], 'old');
   fill(state, ['etcd.old/data/db'], 'older');
-  fill(stagedState({ directory }), replaced, 'new');
+  fill(stagedStateDirectory({ directory }), replaced, 'new');
   const file = join(top, 'backup');
   await writeBackup(file, { trees: [tree] });
   const unpacked = await unpackBackup({ path: file, identities: [], directory });
   const member = { name: 'm1', address: '10.0.0.1', peers: [], token: 'r1', quotaBytes: 2 ** 33 };
-  const mark: Switch = { file, member, unpacked };
+  const mark: PendingRestore = { file, member, unpacked };
   await writeFileAtomically(restoreMarkPath(state), JSON.stringify(mark), 0o600);
   return state;
 }
@@ -57,9 +57,9 @@ async function run(state: string, killAt: number, calls: string[]): Promise<bool
   const call = (name: string) => async () =>
     calls.push(`${name} ${existsSync(restoreMarkPath(state)) ? 'marked' : 'free'}`);
   const services = { stop: call('stop'), enable: call('enable'), start: call('start') };
-  const mark = await readMark(state);
+  const mark = await readPendingRestore(state);
   if (mark === null) throw new Error('the mark is gone');
-  return switchFiles({ step, log }, { state, mark, services }).then(
+  return switchToStagedFiles({ step, log }, { state, mark, services }).then(
     () => true,
     (error: Error) => (error.message === 'killed' ? false : Promise.reject(error)),
   );
@@ -82,7 +82,7 @@ test('a switch that is killed at any step is completed, and deletes nothing', as
     expect(await storedTrees(state)).toEqual([tree.manifest.digest]);
     expect(await new LocalEtcd(state).token()).toBe('r1');
     expect(await new LocalEtcd(state).quotaBytes()).toBe(2 ** 33);
-    expect(existsSync(workDirectory(state))).toBe(false);
+    expect(existsSync(restoreWorkDirectory(state))).toBe(false);
     expect([...new Set(calls)]).toEqual(['stop marked', 'enable marked', 'start free']);
   }
   expect(kills).toBeGreaterThan(2 * replaced.length);

@@ -8,11 +8,11 @@ import { storeDirectory } from '@muster/provision';
 import { LocalEtcd, moveAside } from '@muster/servers';
 import type { EtcdSetup } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
-import { stagedState } from './stage-data.ts';
-import { removeWork, workDirectory } from './work-directory.ts';
+import { stagedStateDirectory } from './stage-snapshot.ts';
+import { removeWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 
 /** The content of the marker file. With the staged files, it suffices to complete a restore. */
-export interface Switch {
+export interface PendingRestore {
   /** The path of the backup, or null if the command is `recover`. */
   readonly file: string | null;
   readonly member: EtcdSetup;
@@ -20,18 +20,20 @@ export interface Switch {
 }
 
 /** Stops, enables and starts musterd and etcd during the switch to the staged files. */
-export interface Services {
+export interface ServiceControl {
   readonly stop: () => Promise<unknown>;
   readonly enable: () => Promise<unknown>;
   readonly start: () => Promise<unknown>;
 }
 
 /** Reads the marker file. Returns null if no switch to staged files is pending. */
-export function readMark(state: string): Promise<Switch | null> {
-  return new StateFile(restoreMarkPath(state), (value) => (isSwitch(value) ? value : null)).load();
+export function readPendingRestore(state: string): Promise<PendingRestore | null> {
+  return new StateFile(restoreMarkPath(state), (value) =>
+    isPendingRestore(value) ? value : null,
+  ).load();
 }
 
-function isSwitch(value: unknown): value is Switch {
+function isPendingRestore(value: unknown): value is PendingRestore {
   return isRecord(value) && isRecord(value['member']);
 }
 
@@ -39,9 +41,9 @@ function isSwitch(value: unknown): value is Switch {
  * Sets this machine's state files aside, and moves the staged ones in. It can be repeated while the
  * marker file exists. The checkpoints, trees and credentials of running units stay.
  */
-export async function switchFiles(
+export async function switchToStagedFiles(
   { step, log }: Pick<Setup, 'step' | 'log'>,
-  { state, mark, services }: { state: string; mark: Switch; services: Services },
+  { state, mark, services }: { state: string; mark: PendingRestore; services: ServiceControl },
 ): Promise<void> {
   step('stopping the services');
   await services.stop();
@@ -55,7 +57,7 @@ export async function switchFiles(
       await store.close();
     }
   }
-  const staged = stagedState({ directory: workDirectory(state) });
+  const staged = stagedStateDirectory({ directory: restoreWorkDirectory(state) });
   for (const name of await readdir(staged)) {
     step(`setting ${name} aside`);
     await moveAside(join(state, name));
@@ -71,5 +73,5 @@ export async function switchFiles(
   await services.start();
   // Without this sync, a power cut could bring the marker file back without the staged files.
   await syncDirectory(dirname(restoreMarkPath(state)));
-  removeWork(state);
+  removeWorkDirectory(state);
 }

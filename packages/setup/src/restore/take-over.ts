@@ -7,7 +7,7 @@ import type { Credentials } from '@muster/protocol';
 import type { SavedCluster } from '@muster/registry';
 import { ownKey, saveCertificates } from '@muster/servers';
 import { etcdUserOf, firstHolder, issue, publicKeyOf, serverUrl } from '@muster/trust';
-import type { NewServer, StagedData } from './stage-data.ts';
+import type { NewServer, StagedSnapshot } from './stage-snapshot.ts';
 
 /** The certificates of the new server, and their record. */
 interface ServerIdentity {
@@ -17,7 +17,7 @@ interface ServerIdentity {
 }
 
 /** Writes a new key and its certificates, which supersede the old ones, to a state directory. */
-export async function issueServer(
+export async function issueServerCertificates(
   state: string,
   { authorities, holders }: SavedCluster,
   { server, now }: { readonly server: NewServer; readonly now: number },
@@ -58,7 +58,7 @@ export function knownMachines(saved: SavedCluster, self: string): KnownMachine[]
  * assignments, and stop the units that the backup lacks.
  * @param answering - the addresses of the machines that have reported the state of their store
  */
-export function unawareWorkers(
+export function workersTooOldForRestore(
   saved: SavedCluster,
   machines: readonly KnownMachine[],
   answering: ReadonlySet<string | null>,
@@ -85,8 +85,8 @@ interface TakeOver {
  * Makes a machine the only server in restored data. The former servers keep their certificates and
  * their users, so that they can join again without a token.
  */
-export async function takeOver(
-  { saved, data, admin: { roster, users } }: StagedData,
+export async function makeOnlyServer(
+  { saved, data, admin: { roster, users } }: StagedSnapshot,
   { restore, server, holder, lockedOut }: TakeOver,
 ): Promise<void> {
   const { id: machine, hostname, address } = server;

@@ -7,7 +7,7 @@ import { runOrThrow } from '../setup/setup.ts';
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Returns the work directory of a restore. It holds only copies, so it is safe to delete. */
-export function workDirectory(state: string): string {
+export function restoreWorkDirectory(state: string): string {
   return join(dirname(restoreMarkPath(state)), 'work');
 }
 
@@ -18,7 +18,7 @@ export function workDirectory(state: string): string {
 export async function inWorkDirectory(state: string, work: () => Promise<void>): Promise<void> {
   const cleanUp = (): void => {
     try {
-      removeWork(state);
+      removeWorkDirectory(state);
     } finally {
       process.off('exit', cleanUp);
       for (const signal of signals) process.off(signal, onSignal);
@@ -28,17 +28,17 @@ export async function inWorkDirectory(state: string, work: () => Promise<void>):
     cleanUp();
     process.kill(process.pid, signal);
   };
-  removeWork(state);
-  await mkdir(workDirectory(state), { recursive: true, mode: 0o700 });
+  removeWorkDirectory(state);
+  await mkdir(restoreWorkDirectory(state), { recursive: true, mode: 0o700 });
   process.on('exit', cleanUp);
   for (const signal of signals) process.on(signal, onSignal);
   await work().finally(cleanUp);
 }
 
 /** Removes the work directory, unless the marker file exists and the staged files are needed. */
-export function removeWork(state: string): void {
+export function removeWorkDirectory(state: string): void {
   if (statSync(restoreMarkPath(state), { throwIfNoEntry: false }) !== undefined) return;
-  const work = workDirectory(state);
+  const work = restoreWorkDirectory(state);
   rmSync(work, { recursive: true, force: true });
   try {
     rmdirSync(dirname(work));
@@ -49,9 +49,9 @@ export function removeWork(state: string): void {
 }
 
 /** Commits the restore by writing the marker file. No service starts until the switch is done. */
-export async function writeMark(state: string, mark: object): Promise<void> {
-  const draft = join(workDirectory(state), 'ready.json');
-  await runOrThrow('sync', '--file-system', workDirectory(state));
+export async function writePendingRestore(state: string, mark: object): Promise<void> {
+  const draft = join(restoreWorkDirectory(state), 'ready.json');
+  await runOrThrow('sync', '--file-system', restoreWorkDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
   // Rename synchronously, or the marker could appear while a signal handler removes the files.
   renameSync(draft, restoreMarkPath(state));

@@ -8,7 +8,7 @@ import { glanceAtStore, MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '
 import type { Store, StoreGlance } from '@muster/registry';
 import { stepDownFile, steppedDownProblem } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
-import { localApi, musterdService } from './services.ts';
+import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
@@ -36,18 +36,17 @@ export async function acceptStore(
   if (known === null && units.length === 0)
     throw new SetupError('this machine has had no store, so there is nothing to accept');
   step('reading the store');
-  const glance = await readStore(setup);
+  const peek = await readStore(setup);
   const isTrusted =
     known != null && (await checkStore(setup, known).then(() => true, falseIfUntrusted));
   if (isTrusted) say('This machine has accepted its store, but musterd does not work with it.');
   else
-    for (const line of [storeSentence(known ?? null, glance), ...keptLines(units, glance)])
-      say(line);
+    for (const line of [storeSentence(known ?? null, peek), ...keptLines(units, peek)]) say(line);
   if (isDryRun) return;
-  await ask(isTrusted ? 'Restart musterd?' : question(known ?? null, glance));
+  await ask(isTrusted ? 'Restart musterd?' : question(known ?? null, peek));
   if (!isTrusted) {
     const { keepsNoUnits: _, ...accepted } = await checkStore(setup, null);
-    if (glance.clusterId !== null && accepted.clusterId !== glance.clusterId)
+    if (peek.clusterId !== null && accepted.clusterId !== peek.clusterId)
       throw new SetupError('the store holds another cluster by now: run this command again');
     step('stopping musterd');
     await service('stop');
@@ -58,7 +57,7 @@ export async function acceptStore(
   await service('restart');
   const hint = 'see journalctl -u musterd, and run this command again';
   await waitFor(setup, { what: 'musterd to use the store', hint }, () =>
-    localApi(setup)
+    localApiClient(setup)
       .restore()
       .then(() => true),
   );

@@ -6,7 +6,7 @@ import type { InitRequest } from '@muster/core';
 import { endpoint, errorCode, hostAndPort, isOwnAddress, ports, readAddress } from '@muster/host';
 import type { ExternalEtcd } from '@muster/host';
 import { etcdService, installedEtcd, LocalEtcd, minorOf, testedMinor } from '@muster/servers';
-import { serviceProblem } from './services.ts';
+import { unitLoadProblem } from './services.ts';
 import type { Setup } from './setup.ts';
 
 /**
@@ -64,13 +64,13 @@ export function portProblem(address: string, service: keyof typeof ports): Promi
 }
 
 /** Returns why this machine cannot run etcd, or null if it can. */
-export async function serverProblem({ config }: Setup, address: string): Promise<string | null> {
+export async function checkCanRunEtcd({ config }: Setup, address: string): Promise<string | null> {
   const version = await installedEtcd();
   if (version === null || minorOf(version) < testedMinor) {
     const found = version === null ? 'none' : `3.${minorOf(version)}`;
     return `a server needs etcd 3.5, and this machine has ${found}; muster's Debian package includes it`;
   }
-  const missing = await serviceProblem(etcdService);
+  const missing = await unitLoadProblem(etcdService);
   if (missing !== null || (await new LocalEtcd(config.state).token()) !== null) return missing;
   return (await portProblem(address, 'etcd')) ?? (await portProblem(address, 'peers'));
 }
@@ -79,7 +79,7 @@ export async function serverProblem({ config }: Setup, address: string): Promise
  * Parses the `--etcd…` options. Returns null if there are none, so that the servers run etcd.
  * @param defaults - the settings of the server that this machine joins
  */
-export function externalEtcd(
+export function parseExternalEtcd(
   options: Omit<InitRequest, 'verb'>,
   defaults: ExternalEtcd | null = null,
 ): ExternalEtcd | null {

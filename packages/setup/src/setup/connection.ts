@@ -8,7 +8,7 @@ import { serverName } from '@muster/trust';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-export interface Connection extends EtcdAdmin {
+export interface EtcdConnection extends EtcdAdmin {
   readonly registry: Registry;
 }
 
@@ -20,11 +20,11 @@ interface ConnectOptions {
 }
 
 /** Connects to etcd with this machine's certificate. The connection ends with the process. */
-export async function connect(
+export async function connectToEtcd(
   setup: Setup,
   cluster: EtcdLocation,
   { known = null, isByName = false }: ConnectOptions = {},
-): Promise<Connection> {
+): Promise<EtcdConnection> {
   const { config, facts, clock, log } = setup;
   const { prefix } = cluster;
   const options = await readEtcdOptions(cluster, config.state).catch((error: unknown) => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Connection } from './connection.ts';
+import type { EtcdConnection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
 import type { Setup } from './setup.ts';
 
@@ -32,7 +32,7 @@ function drain(id: string, hold: string, isForced = false): Promise<void> {
     registry: { units: { cluster: async () => ({ snapshot: () => snapshot }) } },
     roster: { beginDeparture: () => Promise.reject(new Error('the drain begins')) },
   };
-  return drainSelf(setup as unknown as Setup, connection as unknown as Connection, {
+  return drainSelf(setup as unknown as Setup, connection as unknown as EtcdConnection, {
     limitMs: Infinity,
     isForced,
   });

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { firstFewSentences, some } from '@muster/core';
 import { isHeld, keptCopies } from '@muster/core/recovery';
-import type { Connection } from './connection.ts';
-import { localApi } from './services.ts';
+import type { EtcdConnection } from './connection.ts';
+import { localApiClient } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
@@ -16,11 +16,11 @@ const stickyHint =
  */
 export async function drainSelf(
   setup: Setup,
-  { roster, registry }: Connection,
+  { roster, registry }: EtcdConnection,
   { limitMs, isForced }: { readonly limitMs: number; readonly isForced: boolean },
 ): Promise<void> {
   const { facts, clock, step, note } = setup;
-  const client = localApi(setup);
+  const client = localApiClient(setup);
   const snapshot = (await registry.units.cluster()).snapshot();
   // A kept unit cannot move, and only this machine may have its file.
   const kept = keptCopies(snapshot).filter(({ machine }) => machine === facts.id);

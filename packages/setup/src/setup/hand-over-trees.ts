@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Machine } from '@muster/core';
-import { onlyCopies } from './judge-leave.ts';
+import { treesWithoutOtherCopy } from './evaluate-leave.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
@@ -8,7 +8,7 @@ type Records = Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'> & {
 };
 
 const noteEveryMs = 10_000;
-const lookEveryMs = 300;
+const pollMs = 300;
 
 /**
  * Waits until the keepers have fetched the trees that would be lost with this machine. They fetch
@@ -24,10 +24,10 @@ export async function handOverTrees(
   const never = new AbortController().signal;
   // Include the trees on disk: a musterd that has just started or stopped lists none in etcd.
   const seen = new Set(onDisk);
-  for (let notes = 1; ; await clock.sleep(lookEveryMs, never)) {
+  for (let notes = 1; ; await clock.sleep(pollMs, never)) {
     const snapshot = view.snapshot();
     for (const digest of snapshot.treeCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
-    const count = onlyCopies(snapshot, facts.id, seen).length;
+    const count = treesWithoutOtherCopy(snapshot, facts.id, seen).length;
     if (count === 0) return;
     const trees = count === 1 ? '1 tree' : `${count} trees`;
     const waitedMs = clock.monotonic() - began;

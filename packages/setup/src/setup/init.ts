@@ -14,22 +14,27 @@ import {
   issueFirstServer,
 } from '@muster/trust';
 import {
+  checkCanRunEtcd,
   chosenAddress,
   defaultAddress,
-  externalEtcd,
+  parseExternalEtcd,
   portProblem,
-  serverProblem,
 } from './checks.ts';
-import { connect } from './connection.ts';
-import type { Connection } from './connection.ts';
-import { boundCluster, forgetOtherClusters, foundingFile, removeState } from './local-state.ts';
-import { startMember, stopMusterd } from './services.ts';
+import { connectToEtcd } from './connection.ts';
+import type { EtcdConnection } from './connection.ts';
+import {
+  clusterIdOfLocalUnits,
+  forgetOtherClusters,
+  initStateFile,
+  removeStateFiles,
+} from './local-state.ts';
+import { startMusterd, stopMusterd } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 /** Creates a cluster with this machine as its server. An interrupted run can safely be repeated. */
 export async function init(setup: Setup, request: InitRequest): Promise<void> {
-  const etcd = externalEtcd(request);
+  const etcd = parseExternalEtcd(request);
   const chosen = await chosenAddress(setup, request.address);
   const membership =
     setup.membership ?? (await found(setup, chosen ?? (await defaultAddress()), etcd));
@@ -40,8 +45,8 @@ export async function init(setup: Setup, request: InitRequest): Promise<void> {
   if (!isSame) {
     throw new SetupError('this machine belongs to a cluster already; run "musterctl leave" first');
   }
-  await removeState(setup, foundingFile);
-  await startMember(setup, membership);
+  await removeStateFiles(setup, initStateFile);
+  await startMusterd(setup, membership);
   await invite(setup, membership);
 }
 
@@ -54,9 +59,9 @@ async function found(
   const { state } = config;
   const problem =
     (await portProblem(address, 'api')) ??
-    (etcd === null ? await serverProblem(setup, address) : null);
+    (etcd === null ? await checkCanRunEtcd(setup, address) : null);
   if (problem !== null) throw new SetupError(problem);
-  const boundTo = await boundCluster(setup);
+  const boundTo = await clusterIdOfLocalUnits(setup);
   if (boundTo !== null && etcd === null && !existsSync(join(state, 'etcd/data'))) {
     throw new SetupError(
       'units of a cluster run on this machine; name its etcd with --etcd, or stop them with "musterctl leave --force"',
@@ -78,7 +83,7 @@ async function found(
     token: fingerprintOf(authorities.etcd.cert),
   };
   if (etcd === null) await startEtcd(setup, member);
-  const connection = await connect(setup, cluster);
+  const connection = await connectToEtcd(setup, cluster);
   const { registry, roster } = connection;
   const wait =
     etcd === null
@@ -96,7 +101,7 @@ async function found(
   step('storing the certificate authorities');
   const founder = { key, machine, origin: originOf(setup) };
   if ((await foundCluster(registry.access, authorities, founder)) === 'taken') {
-    await removeState(setup, foundingFile, 'tls');
+    await removeStateFiles(setup, initStateFile, 'tls');
     throw new SetupError(
       'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
     );
@@ -125,7 +130,7 @@ function isFounding(value: unknown): value is Founding {
 
 async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {
   const { config, facts, clock } = setup;
-  const path = join(config.state, foundingFile);
+  const path = join(config.state, initStateFile);
   const file = new StateFile(path, (value) => (isFounding(value) ? value : null));
   const begun = await file.load();
   if (begun?.address === address) return begun.authorities;
@@ -156,7 +161,7 @@ async function startEtcd(setup: Setup, member: EtcdSetup): Promise<void> {
 
 async function becomeFirstServer(
   { facts: { id: machine, hostname }, step }: Setup,
-  { members, roster, users }: Connection,
+  { members, roster, users }: EtcdConnection,
   { address, user }: { address: string; user: string },
 ): Promise<void> {
   step('recording this server');
@@ -175,7 +180,7 @@ async function invite(setup: Setup, membership: Membership): Promise<void> {
   const { facts, say, step } = setup;
   const { address, etcd } = membership;
   step('creating the tokens');
-  const { access } = (await connect(setup, membership)).registry;
+  const { access } = (await connectToEtcd(setup, membership)).registry;
   const wanted = { name: null, origin: originOf(setup) };
   const server = await createToken(access, { ...wanted, role: 'server' });
   const worker = etcd === null ? await createToken(access, { ...wanted, role: 'worker' }) : null;

@@ -12,18 +12,18 @@ import { LocalEtcd, memberOf, readEtcdOptions, retireBackups } from '@muster/ser
 import { serverName } from '@muster/trust';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
-import { connect } from './connection.ts';
-import type { Connection } from './connection.ts';
+import { connectToEtcd } from './connection.ts';
+import type { EtcdConnection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
-import { etcdAddress, findOriginal, wasRefused } from './find-original.ts';
+import { findDuplicateMachine, ownEtcdAddress, wasRefusedAsDuplicate } from './find-duplicate.ts';
 import { handOverTrees } from './hand-over-trees.ts';
-import { judgeLeave } from './judge-leave.ts';
-import type { LeaveVerdict } from './judge-leave.ts';
+import { evaluateLeave } from './evaluate-leave.ts';
+import type { LeaveVerdict } from './evaluate-leave.ts';
 import {
-  boundCluster,
+  clusterIdOfLocalUnits,
   forgetOtherClusters,
-  foundingFile,
-  removeState,
+  initStateFile,
+  removeStateFiles,
   removeUnits,
 } from './local-state.ts';
 import { disableServices, stopMusterd } from './services.ts';
@@ -35,7 +35,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   const { membership, config, facts, say, step } = setup;
   const etcd = new LocalEtcd(config.state);
   if (membership === null && !isForced) {
-    if ((await boundCluster(setup)) === null && (await etcd.token()) === null) {
+    if ((await clusterIdOfLocalUnits(setup)) === null && (await etcd.token()) === null) {
       return say(`${facts.hostname} has not joined a cluster.`);
     }
     throw new SetupError(
@@ -58,10 +58,11 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   const store = await removeStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
   const backups = await retireBackups(config.state, { mayBeLast: leaving !== 'released' });
-  if (leaving === 'released' && (await etcd.token()) !== null) await removeState(setup, 'etcd');
+  if (leaving === 'released' && (await etcd.token()) !== null)
+    await removeStateFiles(setup, 'etcd');
   else await etcd.setAside();
   await forgetOtherClusters(setup, null);
-  await removeState(setup, foundingFile, 'restore/work', 'tls', 'membership.json');
+  await removeStateFiles(setup, initStateFile, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
   if (existsSync(etcd.aside)) {
     say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);
@@ -149,7 +150,7 @@ async function leaveAsClone(
   original: string,
   isForced: boolean,
 ): Promise<'alone'> {
-  const address = etcdAddress(membership);
+  const address = ownEtcdAddress(membership);
   if (!isForced && address !== null && (await isOwnAddress(address))) {
     throw new SetupError(
       'another machine uses the machine-id of this server, whose etcd may be needed; run leave on that one first, or --force leaves all the same',
@@ -171,7 +172,7 @@ async function leaveAsClone(
  */
 async function takeTurn(
   setup: Setup,
-  connection: Connection,
+  connection: EtcdConnection,
   membership: Membership,
   { verdict: before, isForced }: { verdict: LeaveVerdict; isForced: boolean },
 ): Promise<void> {
@@ -187,7 +188,7 @@ async function takeTurn(
       if (!isServer || step === 'drain') continue;
       throw new SetupError(`server ${id} is leaving, too; run leave on one after the other`);
     }
-    const now = await judge(connection, membership, roster);
+    const now = await evaluate(connection, membership, roster);
     if (now.type === 'refused') throw new SetupError(now.reason);
     if (now.type !== before.type) throw new SetupError('the servers have changed; run leave again');
     if (others.length > 0 && now.type !== 'last') await assertOneRuns(setup, others);
@@ -222,7 +223,7 @@ async function confirm({ note, ask }: Setup, verdict: LeaveVerdict): Promise<voi
 }
 
 interface Survey {
-  readonly connection: Connection;
+  readonly connection: EtcdConnection;
   readonly verdict: LeaveVerdict;
   /** The addresses at which etcd will be reachable after this machine has been removed. */
   readonly servers: readonly string[];
@@ -232,21 +233,21 @@ async function survey(
   setup: Setup,
   membership: Membership,
 ): Promise<Survey | { readonly original: string }> {
-  if (await wasRefused(setup)) return { original: 'Another machine' };
-  const connection = await connect(setup, membership);
+  if (await wasRefusedAsDuplicate(setup)) return { original: 'Another machine' };
+  const connection = await connectToEtcd(setup, membership);
   const roster = await connection.roster.read();
-  const original = await findOriginal(setup, connection, membership);
+  const original = await findDuplicateMachine(setup, connection, membership);
   if (original !== null) return { original };
-  const verdict = await judge(connection, membership, roster);
+  const verdict = await evaluate(connection, membership, roster);
   // If this is the only voter, a learner takes over, so add the addresses of the ready servers.
   const isOnlyVoter = membership.servers.every((address) => address === membership.address);
-  const heirs = isOnlyVoter ? roster.servers.filter(({ isReady }) => isReady) : [];
-  const servers = new Set([...membership.servers, ...heirs.map(({ address }) => address)]);
+  const nextVoters = isOnlyVoter ? roster.servers.filter(({ isReady }) => isReady) : [];
+  const servers = new Set([...membership.servers, ...nextVoters.map(({ address }) => address)]);
   return { connection, verdict, servers: [...servers] };
 }
 
-async function judge(
-  { registry, members }: Connection,
+async function evaluate(
+  { registry, members }: EtcdConnection,
   { role, etcd, machine }: Membership,
   roster: Roster,
 ): Promise<LeaveVerdict> {
@@ -269,7 +270,7 @@ async function judge(
     return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
   });
   const servers = (await Promise.all(seen)).flat();
-  return judgeLeave(
+  return evaluateLeave(
     machine,
     servers,
     others.map(({ hostname }) => hostname),
@@ -278,7 +279,7 @@ async function judge(
 
 async function untilReleased(
   setup: Setup,
-  { roster, store }: Connection,
+  { roster, store }: EtcdConnection,
   membership: Membership,
 ): Promise<'released'> {
   const { machine } = membership;

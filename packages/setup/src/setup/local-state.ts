@@ -9,7 +9,7 @@ import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 /** The file that holds the certificate authorities during `init`, until they are in etcd. */
-export const foundingFile = 'init.json';
+export const initStateFile = 'init.json';
 
 const clusterFiles = [
   'assignments.json',
@@ -21,12 +21,15 @@ const clusterFiles = [
   'machines.json',
 ];
 
-export async function removeState({ config }: Setup, ...names: readonly string[]): Promise<void> {
+export async function removeStateFiles(
+  { config }: Setup,
+  ...names: readonly string[]
+): Promise<void> {
   for (const name of names) await rm(join(config.state, name), { recursive: true, force: true });
 }
 
 /** Returns the id of the cluster whose units are on this machine, or null if there are no units. */
-export async function boundCluster({ config, facts, log }: Setup): Promise<string | null> {
+export async function clusterIdOfLocalUnits({ config, facts, log }: Setup): Promise<string | null> {
   const directory = join(config.runtime, 'units');
   const units = await new FileCheckpointStore({ directory, bootId: facts.bootId, log }).load();
   if (units.size === 0) return null;
@@ -39,7 +42,7 @@ export async function forgetOtherClusters(setup: Setup, clusterId: string | null
   if (known?.clusterId === clusterId) return;
   await openCredentialFiles(setup.config, process.env)?.removeAll();
   await new LocalHaproxy(setup).removeAll();
-  await removeState(setup, ...clusterFiles);
+  await removeStateFiles(setup, ...clusterFiles);
 }
 
 /** Stops all units of the cluster on this machine, and removes them. musterd must not run. */

@@ -22,7 +22,7 @@ import {
 } from '@muster/host';
 import type { Config, Membership } from '@muster/host';
 import { createLog } from '@muster/telemetry';
-import { assertOnlyService, musterdService, serviceProblem } from './services.ts';
+import { assertNoUnmanagedMusterd, musterdService, unitLoadProblem } from './services.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
@@ -65,13 +65,13 @@ async function prepare(
   request: SetupRequest,
   send: (type: SetupMessage['type'], text: string) => void,
 ): Promise<Setup> {
-  const problem = await serviceProblem(musterdService);
+  const problem = await unitLoadProblem(musterdService);
   if (problem !== null) throw new SetupError(problem);
   const config = await readServiceConfig(request);
   const facts = await readFacts(null);
   await prepareDirectories(config);
   await lock(config);
-  await assertOnlyService(config.state);
+  await assertNoUnmanagedMusterd(config.state);
   const isRestore = request.verb === 'restore' || request.verb === 'recover';
   if (!isRestore && existsSync(restoreMarkPath(config.state))) {
     throw new SetupError(restoringProblem);

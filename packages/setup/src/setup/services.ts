@@ -20,7 +20,7 @@ export const musterdService = 'musterd.service';
 const hint = 'see journalctl -u musterd, and run this command again';
 
 /** Returns why systemd cannot load a unit, or null if it can. */
-export async function serviceProblem(unit: string): Promise<string | null> {
+export async function unitLoadProblem(unit: string): Promise<string | null> {
   const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
   if (state === 'loaded') return null;
   if (state !== 'not-found') return `${unit} is ${state}; see systemctl status ${unit}`;
@@ -28,7 +28,7 @@ export async function serviceProblem(unit: string): Promise<string | null> {
 }
 
 /** @throws {SetupError} if a musterd is running outside of musterd.service */
-export async function assertOnlyService(state: string): Promise<void> {
+export async function assertNoUnmanagedMusterd(state: string): Promise<void> {
   if ((await systemctl('show', '--value', '-p', 'MainPID', musterdService)) !== '0') return;
   try {
     (await acquireInstanceLock(state)).release();
@@ -44,7 +44,7 @@ export async function stopMusterd({ step }: Setup): Promise<void> {
 }
 
 /** Stops musterd for a change, and starts it again if that fails. */
-export async function withoutMusterd<T>(setup: Setup, change: () => Promise<T>): Promise<T> {
+export async function withMusterdStopped<T>(setup: Setup, change: () => Promise<T>): Promise<T> {
   await stopMusterd(setup);
   try {
     return await change();
@@ -55,7 +55,7 @@ export async function withoutMusterd<T>(setup: Setup, change: () => Promise<T>):
 }
 
 /** Starts musterd now and at each boot, and waits until the machine is present. */
-export async function startMember(setup: Setup, { role, etcd }: Membership): Promise<void> {
+export async function startMusterd(setup: Setup, { role, etcd }: Membership): Promise<void> {
   const { config, facts, step } = setup;
   step('enabling the services');
   // A system extension has no installation script that could create the groups.
@@ -68,7 +68,7 @@ export async function startMember(setup: Setup, { role, etcd }: Membership): Pro
   for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
   await systemctl('enable', ...units);
   step('starting musterd');
-  const client = localApi(setup);
+  const client = localApiClient(setup);
   const isPresent = async (): Promise<boolean> => {
     const own = (await client.machines()).find(({ id }) => id === facts.id);
     return !config.agent.enabled || (own?.awaySince === null && roleKey in own.metadata);
@@ -85,11 +85,11 @@ export async function startMember(setup: Setup, { role, etcd }: Membership): Pro
 
 export async function disableServices(): Promise<void> {
   for (const unit of ['musterd.socket', 'musterd-read.socket', musterdService, etcdService]) {
-    if ((await serviceProblem(unit)) === null) await systemctl('disable', '--now', unit);
+    if ((await unitLoadProblem(unit)) === null) await systemctl('disable', '--now', unit);
   }
 }
 
-export function localApi({ config }: Setup): ApiClient {
+export function localApiClient({ config }: Setup): ApiClient {
   const socket = config.api.listen.find((address) => address.type === 'unix');
   const path = socket?.path ?? join(config.runtime, 'muster.sock');
   return createApiClient({ endpoint: `unix:${path}`, timeoutMs: 5000 });

@@ -16,11 +16,16 @@ import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { tlsPaths } from '../../../host/src/config/membership.ts';
-import { isolated, startChild, startPrivateEtcd } from './private-etcd.ts';
-import type { Workplace } from './private-etcd.ts';
-import { stageData, stagedState } from './stage-data.ts';
-import type { StagedData, StageOptions } from './stage-data.ts';
-import { issueServer, knownMachines, takeOver, unawareWorkers } from './take-over.ts';
+import { isolatedEtcdFlags, startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
+import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
+import type { StagedSnapshot, StageSnapshotOptions } from './stage-snapshot.ts';
+import {
+  issueServerCertificates,
+  knownMachines,
+  makeOnlyServer,
+  workersTooOldForRestore,
+} from './take-over.ts';
 
 jest.setTimeout(120_000);
 
@@ -43,7 +48,7 @@ const holders = {
 };
 const notifyKeys = ['/notify', '/notified', '.credentials/.notify'];
 let top: string;
-let place: Workplace;
+let place: RestoreWorkspace;
 let authorities: Authorities;
 let snapshot: string;
 const endings: (() => Promise<void>)[] = [];
@@ -114,19 +119,19 @@ afterEach(async () => {
 });
 afterAll(() => rm(top, { recursive: true }));
 
-async function stage(more: Partial<StageOptions> = {}): Promise<StagedData> {
-  const staged = await stageData(place, { snapshot, prefix, server, above: 0, now, ...more });
+async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<StagedSnapshot> {
+  const staged = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now, ...more });
   endings.push(staged.close);
   return staged;
 }
 
 /** Starts etcd on the staged files as its service would, and returns a way to connect as a machine. */
 async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
-  const tls = tlsPaths(stagedState(place), 'etcd');
+  const tls = tlsPaths(stagedStateDirectory(place), 'etcd');
   const url = `https://127.0.0.1:${await freePort()}`;
-  const child = startChild(place, ['etcd'], {
-    ...isolated,
-    'data-dir': join(stagedState(place), 'etcd/data'),
+  const child = startEtcdProgram(place, ['etcd'], {
+    ...isolatedEtcdFlags,
+    'data-dir': join(stagedStateDirectory(place), 'etcd/data'),
     'listen-client-urls': url,
     'advertise-client-urls': url,
     'client-cert-auth': true,
@@ -154,7 +159,10 @@ async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
 test('a snapshot becomes a cluster with one server, which the former machines can use', async () => {
   const staged = await stage();
   const { saved, id, firstRevision } = staged;
-  const { holder } = await issueServer(stagedState(place), saved, { server, now });
+  const { holder } = await issueServerCertificates(stagedStateDirectory(place), saved, {
+    server,
+    now,
+  });
   const machines = knownMachines(saved, server.id);
   expect(machines.map((each) => `${each.id} ${each.address}`)).toEqual([
     'absent null',
@@ -162,11 +170,18 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
     'old 10.0.1.8',
     'present 10.0.1.9',
   ]);
-  expect(unawareWorkers(saved, machines, new Set(['10.0.1.8']))).toMatchObject([{ id: 'absent' }]);
-  const lockedOut = unawareWorkers(saved, machines, new Set());
+  expect(workersTooOldForRestore(saved, machines, new Set(['10.0.1.8']))).toMatchObject([
+    { id: 'absent' },
+  ]);
+  const lockedOut = workersTooOldForRestore(saved, machines, new Set());
   const times = { savedAt: now, at: now, firstRevision };
   const restore = { id, fileHash: null, ...times, server: 'new', machines, isForced: false };
-  await takeOver(staged, { restore: { ...restore, hold: 'held' }, server, holder, lockedOut });
+  await makeOnlyServer(staged, {
+    restore: { ...restore, hold: 'held' },
+    server,
+    holder,
+    lockedOut,
+  });
   await staged.close();
 
   const connect = await serveStaged();
@@ -197,7 +212,7 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
 });
 
 test('the revision follows the clock, or is above what a machine has seen', async () => {
-  const revisionOf = async (more: Partial<StageOptions>): Promise<number> => {
+  const revisionOf = async (more: Partial<StageSnapshotOptions>): Promise<number> => {
     const staged = await stage(more);
     const { revision } = await staged.admin.roster.read();
     await staged.close();
@@ -207,7 +222,10 @@ test('the revision follows the clock, or is above what a machine has seen', asyn
   expect(await revisionOf({})).toBe(now * 1000);
   // The data of a restored cluster is raised to the clock, and not by it.
   const restored = join(top, 'restored.db');
-  await writeFile(restored, await readFile(join(stagedState(place), 'etcd/data/member/snap/db')));
+  await writeFile(
+    restored,
+    await readFile(join(stagedStateDirectory(place), 'etcd/data/member/snap/db')),
+  );
   expect(await revisionOf({ snapshot: restored, now: now + 1 })).toBe((now + 1) * 1000);
   expect(await revisionOf({ above: now * 2000 })).toBeGreaterThan(now * 2000);
 });

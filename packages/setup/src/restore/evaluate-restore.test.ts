@@ -1,6 +1,6 @@
 import type { Restore } from '@muster/core/recovery';
-import { highestRevision, judgeRestore, quotaFor } from './judge-restore.ts';
-import type { Attempt, Report, Survey } from './judge-restore.ts';
+import { evaluateRestore, highestRevision, quotaForDatabase } from './evaluate-restore.ts';
+import type { ClusterSurvey, MachineReport, RestoreAttempt } from './evaluate-restore.ts';
 
 const self = { id: 'new', address: '10.0.0.9' };
 const other = '10.0.0.1';
@@ -17,7 +17,7 @@ const held: Restore = {
   modRevision: 1001,
 };
 
-function saying(report: Partial<Report>): Pick<Survey, 'reports'> {
+function saying(report: Partial<MachineReport>): Pick<ClusterSurvey, 'reports'> {
   const silent = { restore: null, revision: 0, isStoreWorking: false, data: null };
   return { reports: new Map([[other, { ...silent, servers: [], machines: [], ...report }]]) };
 }
@@ -25,7 +25,7 @@ const dataAt = (revision: number) => saying({ data: { revision, raftTerm: 1, raf
 const inHold = { ownStore: { restore: held }, ...saying({ isStoreWorking: true, restore: held }) };
 const recover = { fileHash: null, ownRevision: 50 };
 
-test.each<[string, Partial<Survey>, Partial<Attempt>, string]>([
+test.each<[string, Partial<ClusterSurvey>, Partial<RestoreAttempt>, string]>([
   ['nobody answers', {}, {}, 'free'],
   ['the machines have no store', saying({}), {}, 'free'],
   ['a worker has a store', saying({ isStoreWorking: true }), {}, `works ${other}`],
@@ -50,7 +50,7 @@ test.each<[string, Partial<Survey>, Partial<Attempt>, string]>([
   ['--force meets newer data', dataAt(51), { ...recover, isForced: true }, 'forced'],
   ['a backup is older than a server', dataAt(51), {}, 'free'],
 ])('%s', (_, survey, attempt, expected) => {
-  const verdict = judgeRestore(
+  const verdict = evaluateRestore(
     { reports: new Map(), majorities: [], ownStore: null, ...survey },
     { self, fileHash: 'file', isForced: false, ownRevision: null, ...attempt },
   );
@@ -62,5 +62,5 @@ test('a machine cannot push the revision to where numbers are inexact', () => {
 });
 
 test('a restored database does not begin as a full one', () => {
-  expect([1, 1.9, 5].map((size) => quotaFor(size, 2))).toEqual([2, 4, 8]);
+  expect([1, 1.9, 5].map((size) => quotaForDatabase(size, 2))).toEqual([2, 4, 8]);
 });

@@ -2,7 +2,7 @@
 import { StoreFullError } from '@muster/core';
 import type { Assignment, ClusterView } from '@muster/core';
 import { EtcdMaintenance } from '../../../registry/src/members/etcd-maintenance.ts';
-import { keysUnder, get, put, remove } from '../../../registry/src/store/store.ts';
+import { get, keysUnder, put, remove } from '../../../registry/src/store/store.ts';
 import { measureHealth } from '../health/measure-health.ts';
 import { MaintainedServers, until } from '../testing/maintained-servers.ts';
 

@@ -2,22 +2,22 @@ import type { Revision } from '@muster/core';
 import { isDatabaseFull } from '@muster/core/recovery';
 import type { Restore, StoreReport } from '@muster/core/recovery';
 
-export type Report = Omit<StoreReport, 'notice' | 'health' | 'cluster'>;
+export type MachineReport = Omit<StoreReport, 'notice' | 'health' | 'cluster'>;
 
 /** Higher reported revisions are ignored: no clock yields them before 2100, and they are unsafe. */
 const maxRevision = 2 ** 52;
 
 /** The state of a cluster as its machines report it before a restore. */
-export interface Survey {
+export interface ClusterSurvey {
   /** The response of each machine's musterd, by address. */
-  readonly reports: ReadonlyMap<string, Report>;
+  readonly reports: ReadonlyMap<string, MachineReport>;
   /** The addresses of the other servers whose etcd has a majority. */
   readonly majorities: readonly string[];
   /** The state of this machine's own etcd. Null if it has none, or none with a quorum. */
   readonly ownStore: { readonly restore: Restore | null } | null;
 }
 
-export interface Attempt {
+export interface RestoreAttempt {
   /** The id and the address of this machine. */
   readonly self: { readonly id: string; readonly address: string };
   /** The hash of the backup file. Null for `recover`, which uses the server's own data. */
@@ -32,12 +32,12 @@ export interface Attempt {
  * `works` and `newer` refuse it because the machine at `address` has a working cluster or newer
  * data. `forced`: `--force` has overridden such a refusal.
  */
-export type Verdict =
+export type RestoreVerdict =
   | { readonly type: 'free' | 'forced' | 'done' }
   | { readonly type: 'works' | 'newer'; readonly address: string };
 
 /** Decides whether a restore may go on. */
-export function judgeRestore(survey: Survey, attempt: Attempt): Verdict {
+export function evaluateRestore(survey: ClusterSurvey, attempt: RestoreAttempt): RestoreVerdict {
   const { self, fileHash, isForced, ownRevision } = attempt;
   const last = survey.ownStore?.restore;
   const held = last?.hold === 'held' && last.server === self.id ? last : null;
@@ -66,13 +66,13 @@ export function judgeRestore(survey: Survey, attempt: Attempt): Verdict {
 }
 
 /** Returns the highest revision that a machine has acted on. */
-export function highestRevision({ reports }: Pick<Survey, 'reports'>): Revision {
+export function highestRevision({ reports }: Pick<ClusterSurvey, 'reports'>): Revision {
   const all = [...reports.values()].map(({ revision }) => revision);
   return Math.max(0, ...all.filter((revision) => revision < maxRevision));
 }
 
 /** Doubles a quota until the database fits. A backup does not say which quota its cluster had. */
-export function quotaFor(databaseBytes: number, quotaBytes: number): number {
+export function quotaForDatabase(databaseBytes: number, quotaBytes: number): number {
   const isFull = isDatabaseFull({ member: { databaseBytes, quotaBytes } });
-  return isFull ? quotaFor(databaseBytes, 2 * quotaBytes) : quotaBytes;
+  return isFull ? quotaForDatabase(databaseBytes, 2 * quotaBytes) : quotaBytes;
 }

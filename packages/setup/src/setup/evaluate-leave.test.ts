@@ -1,4 +1,4 @@
-import { judgeLeave } from './judge-leave.ts';
+import { evaluateLeave } from './evaluate-leave.ts';
 
 test.each([
   ['voter', [], 'last'],
@@ -19,5 +19,5 @@ test.each([
     isVoter: word.startsWith('voter'),
     answers: !word.endsWith('silent'),
   }));
-  expect(judgeLeave('m0', servers, others).type).toBe(verdict);
+  expect(evaluateLeave('m0', servers, others).type).toBe(verdict);
 });

@@ -11,7 +11,7 @@ interface Parts {
  * Runs on the leader, and grants workers the etcd permissions that an older version omitted when
  * they joined. A machine is checked again only when its presence changes, as after another join.
  */
-export class WorkerRoles {
+export class WorkerPermissionUpdater {
   readonly #parts: Parts;
   /** Maps a machine to the mod revision that its presence had when its permissions were checked. */
   readonly #checked = new Map<string, Revision>();

@@ -7,23 +7,23 @@ import { ports, readFileIfPresent } from '@muster/host';
 // two lasting TCP connections over which a member sends to another.
 
 /** The time after which etcd has given up a blocked write to another member. */
-export const blockedWriteMs = 11_000;
+export const blockedWriteTimeoutMs = 11_000;
 
-const lookEveryMs = 100;
+const pollMs = 100;
 /** The time that etcd needs at most to write its backlog of log entries to a connection. */
 const backlogMs = 1000;
 
 /** Maps the remote address of each TCP connection to its number of unacknowledged bytes. */
-type DeadStreams = ReadonlyMap<string, number>;
+type StalledStreams = ReadonlyMap<string, number>;
 
 /** Returns the connections to this machine's etcd peer port on which the kernel retransmits. */
-export async function readDeadStreams(): Promise<DeadStreams> {
+export async function readStalledPeerStreams(): Promise<StalledStreams> {
   const tables = ['tcp', 'tcp6'].map((name) => readFileIfPresent(`/proc/net/${name}`));
-  return parseDeadStreams((await Promise.all(tables)).join('\n'));
+  return parseStalledPeerStreams((await Promise.all(tables)).join('\n'));
 }
 
 /** @param table - in the format of /proc/net/tcp */
-export function parseDeadStreams(table: string): DeadStreams {
+export function parseStalledPeerStreams(table: string): StalledStreams {
   const established = /^ *\d+: \w+:(\w+) (\S+) 01 (\w+):\w+ \S+ (\w+) /gm;
   const streams = new Map<string, number>();
   for (const [, port = '', remote = '', queued = '', retransmits = ''] of table.matchAll(
@@ -42,21 +42,21 @@ export function parseDeadStreams(table: string): DeadStreams {
  * backlog over the other one. `write` adds such an entry, so that the backlog blocks now, and not
  * during the removal of the member.
  */
-export async function untilNoneIsBlocked(
+export async function untilNoWriteIsBlocked(
   {
     read,
     write,
-  }: { readonly read: () => Promise<DeadStreams>; readonly write: () => Promise<void> },
+  }: { readonly read: () => Promise<StalledStreams>; readonly write: () => Promise<void> },
   clock: Pick<Clock, 'monotonic' | 'sleep'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const end = clock.monotonic() + 3 * blockedWriteMs;
+  const end = clock.monotonic() + 3 * blockedWriteTimeoutMs;
   const growths = new Map<string, { readonly at: number; readonly gapMs: number }>();
   let before = await read();
   await write();
   let notBefore = clock.monotonic() + backlogMs;
   while (clock.monotonic() < end && !signal.aborted) {
-    await clock.sleep(lookEveryMs, signal);
+    await clock.sleep(pollMs, signal);
     const streams = await read();
     const now = clock.monotonic();
     for (const [remote, bytes] of streams) {

@@ -4,35 +4,35 @@ import type { Fields } from '@muster/core';
 import { OrderError } from './issuers.ts';
 
 /** Parses the JSON body of a response from the CA. @throws {OrderError} if it is malformed */
-export function readAnswer<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
+export function parseAcmeResponse<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
   const parsed = parseRecord(body, read);
   if (parsed.type === 'parsed') return parsed.record;
   throw new OrderError(`the CA has sent no valid ACME ${what} (${parsed.problem})`);
 }
 
 /** Some CAs send null for a field that they could leave out. */
-export function hasValue(f: Fields, name: string): boolean {
+export function hasNonNullField(f: Fields, name: string): boolean {
   return f.has(name) && !f.isNull(name);
 }
 
 /** Returns the field `error` of an ACME order or challenge as text for a message. */
-export function errorIn(f: Fields): string | undefined {
-  return hasValue(f, 'error') ? readProblem(f.object('error')).phrase : undefined;
+export function acmeErrorText(f: Fields): string | undefined {
+  return hasNonNullField(f, 'error') ? readProblem(f.object('error')).phrase : undefined;
 }
 
 /** Reads a problem document (RFC 8555, section 6.7). */
 function readProblem(f: Fields): { readonly type: string | undefined; readonly phrase: string } {
   const type = f.optionalText('type')?.replace('urn:ietf:params:acme:error:', '');
-  const own = [hasValue(f, 'detail') && f.text('detail'), type && `(${type})`];
-  if (type === 'userActionRequired' && hasValue(f, 'instance'))
+  const own = [hasNonNullField(f, 'detail') && f.text('detail'), type && `(${type})`];
+  if (type === 'userActionRequired' && hasNonNullField(f, 'instance'))
     own.push(`and asks you to visit ${f.text('instance')}`);
-  const parts = hasValue(f, 'subproblems') ? f.objects('subproblems').map(readProblem) : [];
+  const parts = hasNonNullField(f, 'subproblems') ? f.objects('subproblems').map(readProblem) : [];
   const phrases = [own.filter(Boolean).join(' '), ...parts.map(({ phrase }) => phrase)];
   return { type, phrase: phrases.join('; ') };
 }
 
 /** Converts an HTTP error response of the CA to an `OrderError`. */
-export function refusalOf(answer: Answer, now: number): OrderError {
+export function errorFromResponse(answer: Answer, now: number): OrderError {
   const { status, body } = answer;
   const parsed = parseRecord(body, readProblem);
   const { type, phrase = '' } = parsed.type === 'parsed' ? parsed.record : {};

@@ -8,7 +8,7 @@ import type { RouteCertificate, RouteHost } from '@muster/core/routes';
  * - `due`: a third of the lifetime is left.
  * - `urgent`: a quarter is left.
  */
-export type Need = 'missing' | 'optional' | 'due' | 'urgent';
+export type RenewalUrgency = 'missing' | 'optional' | 'due' | 'urgent';
 
 const minRenewalPauseMs = 60_000;
 const maxOwnMarginMs = 14 * 24 * 3600_000;
@@ -21,11 +21,11 @@ interface HostCertificates {
 }
 
 /** @param now - in ms since the epoch */
-export function needOf(
+export function renewalUrgencyOf(
   { served, issued }: HostCertificates,
   source: string,
   now: number,
-): Need | null {
+): RenewalUrgency | null {
   if (served?.source === 'own' && !isAboutToExpire(served, now)) return null;
   if (issued?.certificate?.source !== source) return 'missing';
   const { notBefore, notAfter } = issued.certificate;

@@ -6,18 +6,23 @@ import { storeDirectory, storedTrees } from '@muster/provision';
 import { actedOnOf } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
-import { assertClock, assertSameCluster } from './checks.ts';
-import { confirm, introduce, judged } from './consent.ts';
-import type { Judged } from './consent.ts';
-import { highestRevision, quotaFor } from './judge-restore.ts';
-import type { Survey } from './judge-restore.ts';
-import type { Workplace } from './private-etcd.ts';
-import { assertRoom, stageData, stagedState } from './stage-data.ts';
-import type { NewServer } from './stage-data.ts';
+import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
+import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './consent.ts';
+import type { RestoreEvaluation } from './consent.ts';
+import { highestRevision, quotaForDatabase } from './evaluate-restore.ts';
+import type { ClusterSurvey } from './evaluate-restore.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
+import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
+import type { NewServer } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
-import type { Switch } from './switch-files.ts';
-import { issueServer, knownMachines, takeOver, unawareWorkers } from './take-over.ts';
-import { writeMark } from './work-directory.ts';
+import type { PendingRestore } from './switch-files.ts';
+import {
+  issueServerCertificates,
+  knownMachines,
+  makeOnlyServer,
+  workersTooOldForRestore,
+} from './take-over.ts';
+import { writePendingRestore } from './work-directory.ts';
 
 /** The data to restore, which comes from a backup or from this server's own etcd. */
 interface Source {
@@ -30,36 +35,41 @@ interface Source {
 }
 
 /** Stages the new server's files and writes the marker file, unless the restore is done. */
-export async function prepareServer(setup: Setup, place: Workplace, source: Source): Promise<void> {
+export async function stageNewServer(
+  setup: Setup,
+  place: RestoreWorkspace,
+  source: Source,
+): Promise<void> {
   const { config, membership, clock, step } = setup;
   const { prefix, server, isForced, backup } = source;
-  const files = stagedState(place);
+  const files = stagedStateDirectory(place);
   let isConfirmed = backup === null;
   const identity = await new StoreIdentityFile(config.state).load().catch(() => null);
   for (let above = identity === null ? 0 : actedOnOf(identity); ;) {
     step('opening the data');
-    const staged = await stageData(place, { ...source, above, now: clock.now() });
+    const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
     try {
       const { saved, firstRevision } = staged;
       await assertSameCluster(setup, saved);
-      const savedAt = backup === null ? clock.now() : assertClock(saved, backup, clock.now());
-      const { holder } = await issueServer(files, saved, { server, now: clock.now() });
+      const savedAt =
+        backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
+      const { holder } = await issueServerCertificates(files, saved, { server, now: clock.now() });
       const known = knownMachines(saved, server.id);
-      const judge = async (): Promise<Judged> => {
+      const evaluate = async (): Promise<RestoreEvaluation> => {
         step('asking the machines');
-        const servers = [...addressesOf(known, 'server'), ...(membership?.servers ?? [])];
-        const others = [...addressesOf(known, 'worker'), server.address];
+        const servers = [...addressesWithRole(known, 'server'), ...(membership?.servers ?? [])];
+        const others = [...addressesWithRole(known, 'worker'), server.address];
         const { state } = config;
         const options = { certificates: files, prefix, servers, others, state, membership };
         const ownRevision = backup === null ? staged.formerRevision : null;
         const attempt = { self: server, fileHash: backup?.fileHash ?? null, isForced, ownRevision };
-        return judged(await surveyCluster(options), attempt, known);
+        return evaluateRestoreOrThrow(await surveyCluster(options), attempt, known);
       };
-      let last = await judge();
+      let last = await evaluate();
       if (last.verdict.type === 'done') return;
       if (!isConfirmed && backup !== null) {
-        await introduce(setup, { staged, backup, known, ...last });
-        last = (await confirm(setup, server, judge)) ?? last;
+        await printRestoreSummary(setup, { staged, backup, known, ...last });
+        last = (await confirmRestore(setup, server, evaluate)) ?? last;
         isConfirmed = true;
       }
       above = highestRevision(last.survey);
@@ -67,11 +77,15 @@ export async function prepareServer(setup: Setup, place: Workplace, source: Sour
 
       step('making this machine the only server');
       const machines = withReportedAddresses(known, last.survey, server);
-      const lockedOut = unawareWorkers(saved, machines, new Set(last.survey.reports.keys()));
+      const lockedOut = workersTooOldForRestore(
+        saved,
+        machines,
+        new Set(last.survey.reports.keys()),
+      );
       const fileHash = backup?.fileHash ?? null;
       const facts = { id: staged.id, fileHash, firstRevision, savedAt, at: clock.now(), isForced };
       const record = { ...facts, server: server.id, machines, hold: 'held' as const };
-      await takeOver(staged, { restore: record, server, holder, lockedOut });
+      await makeOnlyServer(staged, { restore: record, server, holder, lockedOut });
       await staged.close();
       if (identity !== null) await new StoreIdentityFile(files).save(identity);
       await acceptRestoredStore(files, { clusterId: saved.clusterId, restore: record });
@@ -84,12 +98,12 @@ export async function prepareServer(setup: Setup, place: Workplace, source: Sour
 
 async function markReady(
   { config: { state }, step }: Setup,
-  place: Workplace,
+  place: RestoreWorkspace,
   { id, prefix, server, backup }: Source & { readonly id: string },
 ): Promise<void> {
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
-  await writeMembership(stagedState(place), {
+  await writeMembership(stagedStateDirectory(place), {
     role: 'server',
     machine,
     address,
@@ -100,28 +114,31 @@ async function markReady(
   const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
   // The store of trees may be on another disk than the work directory.
   const store = storeDirectory(state);
-  await assertRoom(
+  await assertDiskSpace(
     existsSync(store) ? { directory: store } : place,
     lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
   );
   const ownQuota = await new LocalEtcd(state).quotaBytes();
-  const quotaBytes = quotaFor(backup?.snapshotBytes ?? 0, ownQuota);
+  const quotaBytes = quotaForDatabase(backup?.snapshotBytes ?? 0, ownQuota);
   step('marking the data as ready');
-  await writeMark(state, {
+  await writePendingRestore(state, {
     file: backup?.file ?? null,
     member: { name: machine, address, peers: [], token: id, quotaBytes },
     unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
-  } satisfies Switch);
+  } satisfies PendingRestore);
 }
 
-function addressesOf(machines: readonly KnownMachine[], role: KnownMachine['role']): string[] {
+function addressesWithRole(
+  machines: readonly KnownMachine[],
+  role: KnownMachine['role'],
+): string[] {
   return machines.flatMap((each) => (each.role === role ? (each.address ?? []) : []));
 }
 
 /** Fills in addresses that the backup lacks, and clears any that the new server has now. */
 function withReportedAddresses(
   known: readonly KnownMachine[],
-  { reports }: Survey,
+  { reports }: ClusterSurvey,
   server: NewServer,
 ): KnownMachine[] {
   const reported = [...reports.values()].flatMap(({ machines }) => machines);

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
-import { holdMs, holdServer, planTables, serverName } from '../haproxy/tables.ts';
+import { backendServerName, holdServerName, planTables, requestHoldMs } from '../haproxy/tables.ts';
 import { tableCommands } from '../haproxy/commands.ts';
-import { withHeirs } from '../haproxy/renamed-backends.ts';
+import { withRemovedPathTables } from '../haproxy/renamed-backends.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
 import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
-import type { ProxyParts, ProxyState } from './proxy-state.ts';
-import { Reachability } from './reachability.ts';
-import type { Reporter } from './reporter.ts';
+import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
+import { ReachabilityProber } from './reachability.ts';
+import type { ProxyReporter } from './reporter.ts';
 
 /** The interval at which HAProxy and its connections are polled during a change. */
-const lookMs = 250;
+const pollMs = 250;
 const troubleMs = 1_000;
 /** The idle poll interval. Polling never stops, because others may restart or reload HAProxy. */
 const restMs = 5_000;
@@ -22,12 +22,12 @@ const maxRounds = 4;
  * reports the ports in use. It never waits for a fetch, check or reload. Without etcd it changes
  * nothing.
  */
-export class TableKeeper {
+export class TableController {
   readonly loop: ReconcileLoop;
-  readonly #parts: ProxyParts;
+  readonly #parts: ProxyDependencies;
   readonly #state: ProxyState;
-  readonly #reporter: Reporter;
-  readonly #reachability: Reachability | undefined;
+  readonly #reporter: ProxyReporter;
+  readonly #reachability: ReachabilityProber | undefined;
   /** The desired tables. They are newer than the file while the file cannot be written. */
   #tables: ProxyTables;
   /** The servers whose ports are reported to etcd as in use, by `keyOf`. */
@@ -38,12 +38,17 @@ export class TableKeeper {
   #holdingSince = new Map<string, number>();
 
   /** @param onWorker - called when HAProxy has started, stopped or loaded another structure */
-  constructor(parts: ProxyParts, state: ProxyState, reporter: Reporter, onWorker: () => void) {
+  constructor(
+    parts: ProxyDependencies,
+    state: ProxyState,
+    reporter: ProxyReporter,
+    onWorker: () => void,
+  ) {
     this.#parts = parts;
     this.#state = state;
     this.#reporter = reporter;
     this.#reachability =
-      parts.connect && new Reachability(parts.clock, parts.connect, () => this.loop.kick());
+      parts.connect && new ReachabilityProber(parts.clock, parts.connect, () => this.loop.kick());
     this.#tables = state.stored.tables;
     this.#listed = serversIn(this.#tables);
     for (const server of state.stored.draining) this.#listed.set(keyOf(server), server);
@@ -65,7 +70,7 @@ export class TableKeeper {
     return [...(this.#state.running?.backends ?? [])].some(
       ([backend, servers]) =>
         this.#holdingSince.has(backend) ||
-        [...servers].every(([name, isEnabled]) => isEnabled === (name === holdServer)),
+        [...servers].every(([name, isEnabled]) => isEnabled === (name === holdServerName)),
     );
   }
 
@@ -105,8 +110,8 @@ export class TableKeeper {
 
   #pauseMs(used: number): number {
     const { unit, running, stored } = this.#state;
-    if (this.#listed.size > used || stored.trial !== null || unit?.isLeaving) return lookMs;
-    if (running === null && unit?.isLaunched !== false) return lookMs;
+    if (this.#listed.size > used || stored.trial !== null || unit?.isLeaving) return pollMs;
+    if (running === null && unit?.isLaunched !== false) return pollMs;
     return this.#reporter.isBehind || this.#holdingSince.size > 0 ? troubleMs : restMs;
   }
 
@@ -114,14 +119,14 @@ export class TableKeeper {
     const records = this.#state.records();
     if (typeof records === 'string') return this.#tables;
     const now = this.#parts.clock.monotonic();
-    const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= holdMs);
+    const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= requestHoldMs);
     const planned = planTables(
       records.addresses,
       this.#tables,
       new Set(overdue.map(([backend]) => backend)),
     );
     const { structure, trial } = this.#state.stored;
-    const tables = withHeirs(planned, this.#tables, structure, records);
+    const tables = withRemovedPathTables(planned, this.#tables, structure, records);
     if (trial === null) return tables;
     // Keep the last servers during a reload, or held requests would be stuck in the old worker.
     const emptied = Object.entries(this.#tables).filter(
@@ -182,9 +187,9 @@ export class TableKeeper {
     const inFile = serversIn(stored.tables);
     const now = clock.monotonic();
     for (const [key, server] of this.#listed) {
-      if (used.has(key) || inFile.has(key) || busy.has(serverName(server))) continue;
+      if (used.has(key) || inFile.has(key) || busy.has(backendServerName(server))) continue;
       const since = before.get(key) ?? now;
-      if (now - since >= lookMs) this.#listed.delete(key);
+      if (now - since >= pollMs) this.#listed.delete(key);
       else this.#unusedSince.set(key, since);
     }
   }

@@ -3,9 +3,9 @@ import { parseRecord } from '@muster/core';
 import { isSameStore } from '@muster/core/recovery';
 import type { RestoreMark } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
-import { askMachine, maxCalls } from './ask-machines.ts';
-import type { CallOptions, MachineAnswer } from './ask-machines.ts';
-import type { OpenNotice } from './notice-files.ts';
+import { askMachine, maxConcurrentCalls } from './ask-machines.ts';
+import type { MachineCallOptions, MachineStoreReport } from './ask-machines.ts';
+import type { VerifiedNotice } from './notice-files.ts';
 import { longOutageMs } from './store-watch.ts';
 
 const limitMs = 2000;
@@ -17,21 +17,21 @@ const limitMs = 2000;
  * @param own - the restore that created this server's store
  * @returns the notice of such a restore, which the server has to treat as if its store were lost
  */
-export async function askForNotice(
+export async function pollForRestoreNotice(
   addresses: readonly string[],
   own: RestoreMark | null,
-  options: Omit<CallOptions, 'limitMs' | 'signal'>,
-): Promise<OpenNotice | null> {
+  options: Omit<MachineCallOptions, 'limitMs' | 'signal'>,
+): Promise<VerifiedNotice | null> {
   const enough = new AbortController();
-  const answers: MachineAnswer[] = [];
+  const answers: MachineStoreReport[] = [];
   const ask = async (address: string): Promise<void> => {
     const answer = await askMachine(address, { ...options, limitMs, signal: enough.signal });
     if (answer === null || answer === 'older') return;
     answers.push(answer);
     if (servesStore(answer, own)) enough.abort();
   };
-  await Promise.all(addresses.slice(0, maxCalls).map(ask));
-  return noticeAmong(answers, own);
+  await Promise.all(addresses.slice(0, maxConcurrentCalls).map(ask));
+  return selectRestoreNotice(answers, own);
 }
 
 /**
@@ -40,14 +40,14 @@ export async function askForNotice(
  * If another server works with this server's store, the cluster has lived on, and no notice counts.
  * A server reports that only after its own check, so an old majority cannot vouch for itself.
  */
-export function noticeAmong(
-  answers: readonly MachineAnswer[],
+export function selectRestoreNotice(
+  answers: readonly MachineStoreReport[],
   own: RestoreMark | null,
-): OpenNotice | null {
+): VerifiedNotice | null {
   if (answers.some((answer) => servesStore(answer, own))) return null;
-  const rank = ({ restore }: OpenNotice): number => restore?.firstRevision ?? 0;
+  const rank = ({ restore }: VerifiedNotice): number => restore?.firstRevision ?? 0;
   // A restore was abandoned if the server that made it has since joined this server's store.
-  const isGivenUp = ({ restore }: OpenNotice): boolean =>
+  const isAbandoned = ({ restore }: VerifiedNotice): boolean =>
     answers.some(
       (each) =>
         each.machine === restore?.server &&
@@ -57,16 +57,16 @@ export function noticeAmong(
     );
   const notices = answers
     .flatMap(({ notice }) => notice ?? [])
-    .filter((notice) => rank(notice) > (own?.firstRevision ?? 0) && !isGivenUp(notice));
+    .filter((notice) => rank(notice) > (own?.firstRevision ?? 0) && !isAbandoned(notice));
   return notices.toSorted((a, b) => rank(b) - rank(a) || b.revision - a.revision)[0] ?? null;
 }
 
-function servesStore(answer: MachineAnswer, own: RestoreMark | null): boolean {
+function servesStore(answer: MachineStoreReport, own: RestoreMark | null): boolean {
   return answer.role === 'server' && answer.isStoreWorking && isSameStore(answer.restore, own);
 }
 
 /** Records when this server last reached its store, so that a restart of musterd skips the poll. */
-export class LastContactFile {
+export class LastStoreContactFile {
   readonly #file: StateFile<{ readonly bootId: string; readonly at: number }>;
   readonly #bootId: string;
 

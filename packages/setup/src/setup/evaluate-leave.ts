@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 
 /** A server whose etcd member has started. `leave` ignores all others. */
-export interface SeenServer {
+export interface ObservedServer {
   readonly machine: string;
   readonly hostname: string;
   readonly isVoter: boolean;
@@ -18,9 +18,9 @@ export type LeaveVerdict =
  * Decides whether a server may leave.
  * @param otherMachines - the names of the other machines that are present
  */
-export function judgeLeave(
+export function evaluateLeave(
   machine: string,
-  servers: readonly SeenServer[],
+  servers: readonly ObservedServer[],
   otherMachines: readonly string[],
 ): LeaveVerdict {
   const own = servers.find((server) => server.machine === machine);
@@ -29,22 +29,22 @@ export function judgeLeave(
   const silent = others.find(({ answers }) => !answers);
   const voters = others.filter(({ isVoter }) => isVoter);
   // A learner is promoted if the number of remaining voters would otherwise be even.
-  const heirs =
+  const futureVoters =
     voters.length % 2 === 0 ? others.filter((each) => each.isVoter || each.answers) : voters;
-  const needed = heirs.length === 0 ? silent : heirs.find(({ answers }) => !answers);
+  const needed = futureVoters.length === 0 ? silent : futureVoters.find(({ answers }) => !answers);
   if (needed !== undefined && own.answers) {
     const reason = `server ${needed.hostname} does not answer, so this one is needed; bring it back, or run "musterctl machine forget ${needed.machine}"`;
     return { type: 'refused', reason };
   }
-  if (heirs.length === 0) {
+  if (futureVoters.length === 0) {
     if (otherMachines.length === 0) return { type: 'last' };
     const names = otherMachines.slice(0, 3).join(', ') + (otherMachines.length > 3 ? ', …' : '');
     const reason = `this is the last server, and other machines need it (${names}); let them leave, or join another server first`;
     return { type: 'refused', reason };
   }
   // If this server's etcd is down, its departure does not reduce the number of usable votes.
-  if (heirs.length !== 2 || !own.answers) return { type: 'free' };
-  const names = heirs.map(({ hostname }) => hostname).join(' and ');
+  if (futureVoters.length !== 2 || !own.answers) return { type: 'free' };
+  const names = futureVoters.map(({ hostname }) => hostname).join(' and ');
   const reason = `Only ${names} will have a vote. Both will be needed for any change until a third server joins.`;
   return { type: 'risky', reason };
 }
@@ -53,7 +53,7 @@ export function judgeLeave(
  * Returns those trees of a machine that are in use and that no other keeper has. Copies on other
  * machines do not count, because a worker could claim to have any tree.
  */
-export function onlyCopies(
+export function treesWithoutOtherCopy(
   { trees, treeCopies, keepers }: Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'>,
   machine: string,
   own: Iterable<Digest>,

@@ -1,11 +1,11 @@
 import type { Membership } from '@muster/host';
 import { DuplicateMachineFile, isOwnAddress } from '@muster/host';
 import { memberOf } from '@muster/servers';
-import type { Connection } from './connection.ts';
+import type { EtcdConnection } from './connection.ts';
 import type { Setup } from './setup.ts';
 
 /** Whether musterd has found in this boot that another machine with this machine-id is alive. */
-export async function wasRefused({ config, facts, log }: Setup): Promise<boolean> {
+export async function wasRefusedAsDuplicate({ config, facts, log }: Setup): Promise<boolean> {
   return (await new DuplicateMachineFile(config.runtime, log).load(facts.bootId)) === facts.bootId;
 }
 
@@ -15,9 +15,9 @@ export async function wasRefused({ config, facts, log }: Setup): Promise<boolean
  * @returns a description of that machine for messages, or null if there is none
  * @throws {StoreUnavailableError}
  */
-export async function findOriginal(
+export async function findDuplicateMachine(
   { facts }: Setup,
-  { registry, members }: Connection,
+  { registry, members }: EtcdConnection,
   membership: Membership,
 ): Promise<string | null> {
   const present = await registry.units.machine(facts.id);
@@ -28,7 +28,7 @@ export async function findOriginal(
     if (!(await isOwnAddress(address))) return `${hostname} (${address})`;
   }
   // A server's etcd keeps running while its musterd is stopped.
-  const address = etcdAddress(membership);
+  const address = ownEtcdAddress(membership);
   if (address === null || (await isOwnAddress(address))) return null;
   const member = memberOf({ address }, await members.list());
   if (member === undefined || member.clientUrl === null) return null;
@@ -36,6 +36,6 @@ export async function findOriginal(
 }
 
 /** Returns the address of this machine's etcd member, or null if it runs no etcd. */
-export function etcdAddress({ role, etcd, address }: Membership): string | null {
+export function ownEtcdAddress({ role, etcd, address }: Membership): string | null {
   return role === 'server' && etcd === null ? address : null;
 }

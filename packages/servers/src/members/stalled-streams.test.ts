@@ -1,4 +1,4 @@
-import { parseDeadStreams, untilNoneIsBlocked } from './dead-streams.ts';
+import { parseStalledPeerStreams, untilNoWriteIsBlocked } from './stalled-streams.ts';
 
 test('only connections to the port for peers count, and only while the kernel retransmits', () => {
   const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid
@@ -7,7 +7,7 @@ test('only connections to the port for peers count, and only while the kernel re
    2: 0B00000A:1D1C 0D00000A:8616 01 00001000:00000000 01:00000280 00000006     0
    3: 0B00000A:1D1B 0D00000A:8618 01 00000100:00000000 01:00000280 00000006     0
 `;
-  expect([...parseDeadStreams(table)]).toEqual([['0D00000A:8616', 4096]]);
+  expect([...parseStalledPeerStreams(table)]).toEqual([['0D00000A:8616', 4096]]);
 });
 
 /** Returns when the wait ends, beside an idle stream and a busy one that is full at some time. */
@@ -22,7 +22,7 @@ async function endOfWait(
     const streams = new Map([['idle', Math.floor(now / 1700)]]);
     return now < fullAt + blockedMs ? streams.set('busy', Math.min(now, fullAt)) : streams;
   };
-  await untilNoneIsBlocked(
+  await untilNoWriteIsBlocked(
     { read, write: async () => void writes.push(now) },
     clock,
     new AbortController().signal,

@@ -2,21 +2,26 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import { etcdDefaults, etcdSecurity, sanVariables } from '../members/local-etcd.ts';
+import {
+  etcdDefaultSettings,
+  etcdSecuritySettings,
+  skipSanCheckVariables,
+} from '../members/local-etcd.ts';
 
 /**
  * Returns the `etcd.env` that this version of etcd should have. Only the security settings are
  * overwritten, and missing defaults are added. All other lines stay as they are.
  */
-export function wantedSettings(text: string, state: string, version: string): string {
-  const security = etcdSecurity(state, version);
-  const missing = new Map(Object.entries({ ...security, ...etcdDefaults }));
+export function desiredEtcdEnv(text: string, state: string, version: string): string {
+  const security = etcdSecuritySettings(state, version);
+  const missing = new Map(Object.entries({ ...security, ...etcdDefaultSettings }));
   const lines = text.split('\n').flatMap((line) => {
     const [, name = '', , value] = /^\s*ETCD_(\w+)\s*=\s*(["']?)(.*?)\2\s*$/.exec(line) ?? [];
     missing.delete(name);
     const wanted = security[name];
     // etcd 3.6 refuses to start if it has both names of this setting.
-    if (wanted === undefined) return Object.values(sanVariables).includes(name) ? [] : [line];
+    if (wanted === undefined)
+      return Object.values(skipSanCheckVariables).includes(name) ? [] : [line];
     return [value === String(wanted) ? line : `ETCD_${name}=${wanted}`];
   });
   const kept = lines.join('\n');
@@ -25,7 +30,7 @@ export function wantedSettings(text: string, state: string, version: string): st
 }
 
 /** Updates `etcd.env`. Until `keep` is called, even a later musterd can `undo` the update. */
-export class EtcdSettings {
+export class EtcdEnvFile {
   readonly #state: string;
   readonly #path: string;
   readonly #trial: string;
@@ -73,7 +78,7 @@ export class EtcdSettings {
   async #change(version: string): Promise<{ before: string; after: string } | null> {
     const before = await readFileIfPresent(this.#path);
     if (before === null) return null;
-    const after = wantedSettings(before, this.#state, version);
+    const after = desiredEtcdEnv(before, this.#state, version);
     return after === before ? null : { before, after };
   }
 }

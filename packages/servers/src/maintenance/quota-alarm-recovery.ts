@@ -2,7 +2,7 @@ import { messageOf } from '@muster/core';
 import type { Clock, ClusterView, Log, Revision } from '@muster/core';
 import { isDatabaseFull, pauseRisk } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
-import type { LocalMember } from './local-member.ts';
+import type { LocalEtcdMember } from './local-member.ts';
 
 /** The minimum interval between disarming the alarm twice, or two useless defragmentations. */
 const repeatMs = 10 * 60_000;
@@ -10,12 +10,12 @@ const repeatMs = 10 * 60_000;
 const remedy =
   'destroy units, or raise ETCD_QUOTA_BACKEND_BYTES in etcd.env and restart muster-etcd on one server at a time';
 
-export interface FullEtcdOptions {
+export interface QuotaRecoveryOptions {
   /** The client URL of this server's member. */
   readonly endpoint: string;
   readonly admin: EtcdAdmin;
   readonly view: () => Promise<Pick<ClusterView, 'snapshot'>>;
-  readonly local: LocalMember;
+  readonly local: LocalEtcdMember;
   readonly quotaBytes: () => Promise<number>;
   readonly clock: Clock;
   readonly log: Log;
@@ -23,7 +23,7 @@ export interface FullEtcdOptions {
   readonly patienceMs: number;
 }
 
-type Answer = MemberStatus & { readonly endpoint: string };
+type EndpointStatus = MemberStatus & { readonly endpoint: string };
 
 /** A defragmentation: the member's status before it, its end time, and its error if it failed. */
 type Attempt = MemberStatus & {
@@ -38,30 +38,30 @@ type Attempt = MemberStatus & {
  * no turn, so every server runs this. They coordinate by reading the same sizes: the first member
  * by id whose database is too large is defragmented by its own server, and the others wait.
  */
-export class FullEtcd {
-  readonly #options: FullEtcdOptions;
+export class QuotaAlarmRecovery {
+  readonly #options: QuotaRecoveryOptions;
   #compacted: Revision = 0;
   /** Maps each condition that this server waits on to when it was first seen, in boot-clock ms. */
   #since = new Map<string, number>();
   /** This server's last attempt to defragment each member, by member id. */
   readonly #tried = new Map<string, Attempt>();
   #disarmedAt = 0;
-  #lastWhy: string | null = null;
+  #blocker: string | null = null;
 
-  constructor(options: FullEtcdOptions) {
+  constructor(options: QuotaRecoveryOptions) {
     this.#options = options;
   }
 
   /** The reason why the last step was blocked, or null if it was not. */
   get why(): string | null {
-    return this.#lastWhy;
+    return this.#blocker;
   }
 
   /** Forgets the state of the recovery. Call it whenever etcd has no quota alarm. */
   reset(): void {
     this.#since.clear();
     this.#tried.clear();
-    this.#lastWhy = null;
+    this.#blocker = null;
   }
 
   /**
@@ -71,8 +71,8 @@ export class FullEtcd {
    */
   async relieve(isConfirmed: boolean, signal: AbortSignal): Promise<string | null> {
     const why = await this.#step(isConfirmed, signal);
-    if (why !== null && why !== this.#lastWhy) this.#options.log.warn({ why }, 'etcd is full');
-    this.#lastWhy = why;
+    if (why !== null && why !== this.#blocker) this.#options.log.warn({ why }, 'etcd is full');
+    this.#blocker = why;
     return why;
   }
 
@@ -122,8 +122,8 @@ export class FullEtcd {
   }
 
   async #defragment(
-    member: Answer,
-    heir: Answer | undefined,
+    member: EndpointStatus,
+    newLeader: EndpointStatus | undefined,
     signal: AbortSignal,
   ): Promise<string | null> {
     const { admin, endpoint: own, local, clock, log, patienceMs } = this.#options;
@@ -139,7 +139,7 @@ export class FullEtcd {
       if (at - tried.at < (mayHelp ? patienceMs : repeatMs))
         return `the member at ${endpoint} stays above 80 % of its quota; ${remedy}`;
     }
-    if (heir !== undefined) await admin.maintenance.resign(endpoint, heir.id);
+    if (newLeader !== undefined) await admin.maintenance.resign(endpoint, newLeader.id);
     log.info({ member: endpoint }, 'defragmenting a member, because etcd is full');
     const work =
       endpoint === own
@@ -168,7 +168,7 @@ export class FullEtcd {
     return null;
   }
 
-  async #ask(endpoint: string | null): Promise<Answer | null> {
+  async #ask(endpoint: string | null): Promise<EndpointStatus | null> {
     if (endpoint === null) return null;
     const status = await this.#options.admin.maintenance.status(endpoint).catch(() => null);
     return status && { ...status, endpoint };

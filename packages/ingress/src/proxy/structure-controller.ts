@@ -1,14 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import type { Revision } from '@muster/core';
-import { holdMs } from '../haproxy/tables.ts';
-import { isDirective, structureRevision, valuesIn, wantedStructure } from '../haproxy/structure.ts';
+import { requestHoldMs } from '../haproxy/tables.ts';
+import {
+  credentialsIn,
+  isDirectiveCredential,
+  structureRevision,
+  wantedStructure,
+} from '../haproxy/structure.ts';
 import { structureHash } from '../haproxy/config-file.ts';
 import type { ProxyStructure } from '../haproxy/config-file.ts';
 import { chooseStructure } from './choose-structure.ts';
-import type { Choice, Question } from './choose-structure.ts';
-import type { ProxyParts, ProxyState } from './proxy-state.ts';
-import type { TableKeeper } from './table-keeper.ts';
+import type { StructureChoice, StructureRequest } from './choose-structure.ts';
+import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
+import type { TableController } from './table-controller.ts';
 
 /** Changes within this time share a reload. */
 const collectMs = 5_000;
@@ -23,12 +28,13 @@ const strandedMs = 30_000;
  * Writes hosts, paths, certificates and directives to HAProxy's file, and reloads HAProxy. New
  * directives wait until HAProxy runs, because only a reload proves that it can start with them.
  */
-export class StructureKeeper {
+export class StructureController {
   readonly loop: ReconcileLoop;
-  readonly #parts: ProxyParts;
+  readonly #parts: ProxyDependencies;
   readonly #state: ProxyState;
-  readonly #tables: TableKeeper;
-  #last: { question: Question; choice: Choice; at: number; round: number } | null = null;
+  readonly #tables: TableController;
+  #last: { question: StructureRequest; choice: StructureChoice; at: number; round: number } | null =
+    null;
   /** Counts the calls of `review`. */
   #round = 0;
   #finishedRound = -1;
@@ -37,7 +43,7 @@ export class StructureKeeper {
   /** Set after a reload with several new directives has failed. They are then tried one by one. */
   #isCautious = false;
 
-  constructor(parts: ProxyParts, state: ProxyState, tables: TableKeeper) {
+  constructor(parts: ProxyDependencies, state: ProxyState, tables: TableController) {
     this.#parts = parts;
     this.#state = state;
     this.#tables = tables;
@@ -110,7 +116,7 @@ export class StructureKeeper {
     }
   }
 
-  #allowedDirectives(runs: string | null): Question['directives'] {
+  #allowedDirectives(runs: string | null): StructureRequest['directives'] {
     const { unit, stored } = this.#state;
     const now = this.#parts.clock.monotonic();
     this.#downSince = runs === null && unit?.isLaunched ? (this.#downSince ?? now) : null;
@@ -119,7 +125,7 @@ export class StructureKeeper {
     return isStranded && stored.structure.directives.length > 0 ? 'all' : 'none';
   }
 
-  async #choose(question: Question, signal: AbortSignal): Promise<Choice> {
+  async #choose(question: StructureRequest, signal: AbortSignal): Promise<StructureChoice> {
     const { clock } = this.#parts;
     const [last, round] = [this.#last, this.#round];
     if (last?.round === round && isDeepStrictEqual(last.question, question)) {
@@ -142,7 +148,7 @@ export class StructureKeeper {
     if (stored.structure.isPartial) return true;
     const waitMs = losesPath(stored.structure, next) ? 0 : collectMs;
     // Delay the reload while requests are held: the old worker would learn of no new server.
-    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? holdMs : 0);
+    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? requestHoldMs : 0);
   }
 
   /** Reloads HAProxy with the structure. On failure it restores the old file and returns false. */
@@ -185,9 +191,9 @@ export class StructureKeeper {
 
   async #blame(trial: ProxyStructure, message: string): Promise<void> {
     const { structure, refused } = this.#state.stored;
-    const [before, after] = [valuesIn(structure), valuesIn(trial)];
+    const [before, after] = [credentialsIn(structure), credentialsIn(trial)];
     const [credential, ...others] = [...new Set([...before.keys(), ...after.keys()])].filter(
-      (name) => isDirective(name) && before.get(name)?.text !== after.get(name)?.text,
+      (name) => isDirectiveCredential(name) && before.get(name)?.text !== after.get(name)?.text,
     );
     this.#last = null;
     if (credential === undefined || (others.length > 0 && this.#isCautious))
@@ -202,7 +208,7 @@ export class StructureKeeper {
   }
 
   async #commit(
-    { structure, refused }: Pick<Choice, 'structure' | 'refused'>,
+    { structure, refused }: Pick<StructureChoice, 'structure' | 'refused'>,
     revision: Revision,
   ): Promise<void> {
     const { host, log } = this.#parts;

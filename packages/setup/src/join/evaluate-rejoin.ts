@@ -3,7 +3,7 @@ import type { RestoreMark } from '@muster/core/recovery';
 import { newerDataProblem } from '@muster/servers';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */
-export interface Rejoin {
+export interface RejoinFacts {
   /** The server that the operator has named, and the state of its store. */
   readonly server: string;
   readonly restore: RestoreMark | null;
@@ -21,18 +21,18 @@ type RejoinVerdict =
   { readonly type: 'free' } | { readonly type: 'ask' | 'refused'; readonly reason: string };
 
 /** Decides whether the machine may switch to the other store, or has to ask the operator first. */
-export function judgeRejoin(rejoin: Rejoin): RejoinVerdict {
+export function evaluateRejoin(rejoin: RejoinFacts): RejoinVerdict {
   const { server, restore, own } = rejoin;
   // Whether muster has restored the server's store later than the store of this machine.
   const isRestored = restore !== null && restore.firstRevision > (own.restore?.firstRevision ?? 0);
   if (own.revision > (isRestored ? restore.firstRevision : rejoin.revision))
     return { type: 'refused', reason: newerDataProblem(server) };
-  if (own.isStoreWorking) return { type: 'ask', reason: twoClusters(server) };
+  if (own.isStoreWorking) return { type: 'ask', reason: splitClusterWarning(server) };
   if (isRestored) return { type: 'free' };
   const reason = `${server} has other data than this machine knows: it was restored by hand, or is left over from before a restore.`;
   return { type: 'ask', reason };
 }
 
-export function twoClusters(server: string): string {
+export function splitClusterWarning(server: string): string {
   return `The cluster exists twice, and this machine works in the one without ${server}. Changes that were made only there are given up.`;
 }

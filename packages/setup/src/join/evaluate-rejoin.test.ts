@@ -1,4 +1,4 @@
-import { judgeRejoin } from './judge-rejoin.ts';
+import { evaluateRejoin } from './evaluate-rejoin.ts';
 
 const early = { id: 'early', firstRevision: 1000 };
 const late = { id: 'late', firstRevision: 2000 };
@@ -16,5 +16,5 @@ test.each([
   ['one that has worked past the restore', [late, 2900], [early, 2500, false], 'refused'],
 ] as const)('%s', (_, [restore, revision], [ownRestore, actedOn, isStoreWorking], type) => {
   const own = { restore: ownRestore, revision: actedOn, isStoreWorking };
-  expect(judgeRejoin({ server: '10.0.0.9', restore, revision, own }).type).toBe(type);
+  expect(evaluateRejoin({ server: '10.0.0.9', restore, revision, own }).type).toBe(type);
 });

@@ -8,11 +8,11 @@ import {
   makeNotice,
   sendNotice,
 } from '@muster/servers';
-import type { Connection } from '../setup/connection.ts';
+import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 
 /** How long to retry. A machine switches servers only after its own were silent for a while. */
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 
 /**
  * Tells the other machines the new address of their only server. The leader would do that too, but
@@ -20,9 +20,9 @@ const patienceMs = 15_000;
  * @returns the addresses of the machines that have not switched (`untold`), and the host names of
  * those whose address is unknown
  */
-export async function tellMachines(
+export async function announceNewAddress(
   { config: { state }, facts, clock, step }: Setup,
-  connection: Connection,
+  connection: EtcdConnection,
   address: string,
 ): Promise<{ readonly untold: readonly string[]; readonly unknown: readonly string[] }> {
   step('telling the other machines');
@@ -36,7 +36,7 @@ export async function tellMachines(
   const untold = new Set(known.filter(({ id }) => id !== facts.id).map((each) => each.address));
   const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: 4000 };
   const began = clock.monotonic();
-  for (let due = [...untold]; due.length > 0 && clock.monotonic() - began < patienceMs;) {
+  for (let due = [...untold]; due.length > 0 && clock.monotonic() - began < timeoutMs;) {
     // This write raises the revision, so that each notice is newer than the one before.
     await notices.announce();
     const { signed } = await makeNotice(

@@ -7,8 +7,8 @@ import { urlOf } from '@muster/host';
 import { openEtcdAdmin, RestoredData } from '@muster/registry';
 import type { EtcdAdmin, SavedCluster } from '@muster/registry';
 import { SetupError } from '../setup/setup.ts';
-import { startChild, startPrivateEtcd } from './private-etcd.ts';
-import type { Workplace } from './private-etcd.ts';
+import { startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
 
 /** The machine that becomes the only server. */
 export interface NewServer {
@@ -17,7 +17,7 @@ export interface NewServer {
   readonly address: string;
 }
 
-export interface StageOptions {
+export interface StageSnapshotOptions {
   /** The path of a snapshot of etcd, or of a member's database. */
   readonly snapshot: string;
   readonly prefix: string;
@@ -29,7 +29,7 @@ export interface StageOptions {
 }
 
 /** Restored data, which is open in a private etcd. */
-export interface StagedData {
+export interface StagedSnapshot {
   /** The random id of this restore. As etcd's cluster token, it also changes etcd's cluster id. */
   readonly id: string;
   readonly firstRevision: Revision;
@@ -48,7 +48,7 @@ const logBytes = 2 * 64_000_000;
 const revisionMargin = 1_000_000_000;
 
 /** Returns the directory with the staged files, which will replace those of the state directory. */
-export function stagedState({ directory }: Pick<Workplace, 'directory'>): string {
+export function stagedStateDirectory({ directory }: Pick<RestoreWorkspace, 'directory'>): string {
   return join(directory, 'state');
 }
 
@@ -57,13 +57,16 @@ export function stagedState({ directory }: Pick<Workplace, 'directory'>): string
  * the time in microseconds, so that it also increases when one snapshot is restored twice.
  * @throws {SetupError}
  */
-export async function stageData(place: Workplace, options: StageOptions): Promise<StagedData> {
+export async function stageSnapshot(
+  place: RestoreWorkspace,
+  options: StageSnapshotOptions,
+): Promise<StagedSnapshot> {
   const { snapshot, prefix, server, above, now } = options;
-  const directory = join(stagedState(place), 'etcd/data');
-  await rm(stagedState(place), { recursive: true, force: true });
-  await mkdir(join(stagedState(place), 'etcd'), { recursive: true, mode: 0o700 });
-  await assertRoom(place, (await stat(snapshot)).size + logBytes);
-  const status = startChild(place, ['etcdutl', 'snapshot', 'status', snapshot], {
+  const directory = join(stagedStateDirectory(place), 'etcd/data');
+  await rm(stagedStateDirectory(place), { recursive: true, force: true });
+  await mkdir(join(stagedStateDirectory(place), 'etcd'), { recursive: true, mode: 0o700 });
+  await assertDiskSpace(place, (await stat(snapshot)).size + logBytes);
+  const status = startEtcdProgram(place, ['etcdutl', 'snapshot', 'status', snapshot], {
     'write-out': 'json',
   });
   const { revision: former }: { revision: Revision } = JSON.parse(await status.output());
@@ -71,7 +74,7 @@ export async function stageData(place: Workplace, options: StageOptions): Promis
   const revision = highest < now * 1000 ? Math.floor(now * 1000) : highest + revisionMargin;
   const id = randomUUID();
   const peerUrl = urlOf(server.address, 'peers');
-  await startChild(place, ['etcdutl', 'snapshot', 'restore', snapshot], {
+  await startEtcdProgram(place, ['etcdutl', 'snapshot', 'restore', snapshot], {
     name: server.id,
     'data-dir': directory,
     'initial-cluster': `${server.id}=${peerUrl}`,
@@ -106,8 +109,8 @@ export async function stageData(place: Workplace, options: StageOptions): Promis
 }
 
 /** @throws {SetupError} if fewer than `bytes` are free on the directory's disk */
-export async function assertRoom(
-  { directory }: Pick<Workplace, 'directory'>,
+export async function assertDiskSpace(
+  { directory }: Pick<RestoreWorkspace, 'directory'>,
   bytes: number,
 ): Promise<void> {
   const { bavail, bsize } = await statfs(directory);
