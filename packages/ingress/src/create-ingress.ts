@@ -1,10 +1,10 @@
 import type { FetchValue } from '@muster/agent';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import { CertificateKeeper } from './certificates/certificate-keeper.ts';
-import { createIssuers } from './certificates/create-issuers.ts';
+import { CertificateKeeper } from './certificates/certificate-controller.ts';
+import { createCertificateIssuers } from './certificates/create-issuers.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';
-import { ProxyKeeper } from './proxy/proxy-keeper.ts';
+import { ProxyKeeper } from './proxy/proxy-controller.ts';
 import { connectOverTcp } from './proxy/reachability.ts';
 
 /** Creates the controller of this machine's HAProxy. The agent runs it. */
@@ -22,13 +22,13 @@ export function createProxyController(
   });
 }
 
-/** Creates the controller that obtains and renews the certificates of routes. The leader runs it. */
+/** Creates the controller that obtains and renews route certificates. The leader runs it. */
 export function createCertificateController(
   { clock, log }: ComponentContext,
   stopSignal: AbortSignal,
 ): CertificateKeeper {
   return new CertificateKeeper({
-    issuers: createIssuers(clock),
+    issuers: createCertificateIssuers(clock),
     clock,
     log: log.child({ component: 'certificates' }),
     stopSignal,

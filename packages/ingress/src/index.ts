@@ -1,9 +1,9 @@
-export { CertificateKeeper } from './certificates/certificate-keeper.ts';
+export { CertificateKeeper } from './certificates/certificate-controller.ts';
 export type { Issuers } from './certificates/issuers.ts';
 export { createCertificateController, createProxyController } from './create-ingress.ts';
 export { LocalHaproxy } from './proxy/local-haproxy.ts';
-export type { ProxyHost, StoredProxy } from './proxy/proxy-host.ts';
-export { ProxyKeeper } from './proxy/proxy-keeper.ts';
+export type { ProxyHost, StoredProxy } from './proxy/haproxy-driver.ts';
+export { ProxyKeeper } from './proxy/proxy-controller.ts';
 export type { ProxyCommand, RunningProxy } from './haproxy/commands.ts';
 export { certificateFile, proxyFile } from './haproxy/config-file.ts';
 export type { ProxyStructure } from './haproxy/config-file.ts';

@@ -5,13 +5,13 @@ import type { TreeStore, TreeSupply } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
 import { urlOf } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { backupSource } from './backups/backup-maker.ts';
-import type { BackupParts } from './backups/backup-maker.ts';
+import { createBackupStreamer } from './backups/backup-maker.ts';
+import type { BackupDependencies } from './backups/backup-maker.ts';
 import { HourlyBackups } from './backups/hourly-backups.ts';
-import type { OwnHealth } from './health/own-health.ts';
+import type { LocalServerHealth } from './health/local-server-health.ts';
 import type { Admission } from './notices/admission.ts';
 
-/** The loop can poll this often, because a pass costs nothing unless a backup is due. */
+/** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
 
 interface BackupContext extends Pick<ComponentContext, 'clock' | 'log'> {
@@ -23,19 +23,19 @@ interface StoreOptions {
   readonly admin: EtcdAdmin;
 }
 
-export interface BackupAccessOptions extends StoreOptions {
+export interface BackupApiDependencies extends StoreOptions {
   readonly files: { readonly trees: Pick<TreeSupply, 'provide'> & { readonly served: TreeStore } };
 }
 
 /** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
-export function backupAccess(
+export function backupApiOptions(
   context: BackupContext,
-  { files: { trees }, ...store }: BackupAccessOptions,
+  { files: { trees }, ...store }: BackupApiDependencies,
 ): { backups?: BackupSource } {
   if (context.config.membership?.etcd !== null) return {};
   const parts = backupParts(context, store);
   if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
-  const backups = backupSource(parts, {
+  const backups = createBackupStreamer(parts, {
     provide: (digest, signal) => trees.provide(digest, () => undefined, signal),
     send: (digest, selection) => trees.served.send(digest, selection),
   });
@@ -45,7 +45,11 @@ export function backupAccess(
 /** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
   context: ComponentContext,
-  { health, admission, ...store }: StoreOptions & { health: OwnHealth; admission: Admission },
+  {
+    health,
+    admission,
+    ...store
+  }: StoreOptions & { health: LocalServerHealth; admission: Admission },
 ): ReconcileLoop | null {
   const parts = backupParts(context, store);
   if (parts === null) return null;
@@ -67,7 +71,7 @@ export function createBackupLoop(
 function backupParts(
   { config: { membership, state }, clock, log }: BackupContext,
   { registry, admin }: StoreOptions,
-): BackupParts | null {
+): BackupDependencies | null {
   if (membership?.role !== 'server' || membership.etcd !== null) return null;
   if (membership.address === null) return null;
   return {

@@ -3,28 +3,28 @@ import type { ApiServerOptions, ClusterAccess } from '@muster/api';
 import { ReconcileLoop, untilAborted } from '@muster/core';
 import { memberAddress, urlOf, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
-import { backupAccess, createBackupLoop } from './create-backups.ts';
-import type { BackupAccessOptions } from './create-backups.ts';
+import { backupApiOptions, createBackupLoop } from './create-backups.ts';
+import type { BackupApiDependencies } from './create-backups.ts';
 import type { ServerHealthComponent } from './create-server-health.ts';
 import { readEtcdOptions } from './members/etcd-options.ts';
-import { machineHooks } from './members/machine-hooks.ts';
-import { renewIfDue } from './members/renew-certificates.ts';
-import { RosterLoop } from './members/roster-loop.ts';
-import { MachineNotices } from './notices/machine-notices.ts';
-import type { NoticesOptions } from './notices/machine-notices.ts';
+import { createJoinAndRevokeHooks } from './members/machine-hooks.ts';
+import { renewCertificatesIfDue } from './members/renew-certificates.ts';
+import { ServerListController } from './members/server-list-controller.ts';
+import { RestoreNoticeService } from './notices/restore-notice-service.ts';
+import type { RestoreNoticeOptions } from './notices/restore-notice-service.ts';
 
 const addressEveryMs = 10_000;
 const renewalEveryMs = 3_600_000;
-/** Retries are frequent, as a machine with invalid certificates is locked out until the next. */
+/** Caps the retry backoff, because a machine stays locked out until it has new certificates. */
 const maxRetryMs = 60_000;
 
 const deniedReason =
   'the cluster has revoked or forgotten this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
 
-/** The work of a machine that `musterctl init` or `join` has set up. */
+/** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
 export interface MemberComponent {
   readonly apiOptions: Pick<ApiServerOptions, 'access' | 'backups' | 'localStore'>;
-  readonly notices: Pick<MachineNotices, 'begin' | 'objection'>;
+  readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;
   /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
   readonly servers: (() => readonly string[] | null) | undefined;
   /** Resolves as soon as the signal aborts, because each pass can be interrupted safely. */
@@ -39,9 +39,9 @@ interface OfflineStart {
 }
 
 type Context = ComponentContext &
-  Pick<NoticesOptions, 'registry' | 'admin' | 'admission' | 'knownStore' | 'restart'>;
+  Pick<RestoreNoticeOptions, 'registry' | 'admin' | 'admission' | 'knownStore' | 'restart'>;
 
-interface MemberOptions extends Pick<BackupAccessOptions, 'files'> {
+interface MemberOptions extends Pick<BackupApiDependencies, 'files'> {
   readonly health: ServerHealthComponent;
   /** Makes the API listen with the certificates that are now on disk. */
   readonly reloadApi: () => Promise<unknown>;
@@ -49,8 +49,8 @@ interface MemberOptions extends Pick<BackupAccessOptions, 'files'> {
 }
 
 /**
- * Keeps this machine's list of servers, certificates and address up to date, and runs health checks,
- * backups and restore notices. Returns null if the machine was configured by hand.
+ * Keeps this machine's list of servers, certificates and address up to date, and runs health
+ * checks, backups and restore notices. Returns null if the machine was configured by hand.
  */
 export function createMember(context: Context, options: MemberOptions): MemberComponent | null {
   const { running, registry, admin, admission, knownStore, restart, clock } = context;
@@ -60,7 +60,7 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
   const log = context.log.child({ component: 'member' });
   const shared = { registry, admin, membership, state, clock, log };
   const local = { runtime, bootId: running.machine.bootId, knownStore, restart };
-  const notices = new MachineNotices({ ...shared, ...local, admission, health: health.own });
+  const notices = new RestoreNoticeService({ ...shared, ...local, admission, health: health.own });
   const { onServers, renewal, loops } = createMembershipLoops({ ...shared, running }, options);
   let leads = false;
   const isLeading = (): boolean => leads;
@@ -71,16 +71,16 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
     if (notices.refusal !== null) return;
     // A refused machine also gives up leadership.
     admission.refuse(deniedReason);
-    // This machine's units have moved to other machines.
+    // Never start this machine's units without etcd, because they have moved to other machines.
     forbidOfflineStart(deniedReason);
     log.error({}, deniedReason);
   };
-  const roster = new RosterLoop({ ...shared, onServers, onDenied, isLeading });
+  const roster = new ServerListController({ ...shared, onServers, onDenied, isLeading });
   const backups = createBackupLoop(context, { registry, admin, admission, health: health.own });
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
-      ...backupAccess(context, { registry, admin, files }),
+      ...backupApiOptions(context, { registry, admin, files }),
       localStore: notices,
     },
     notices,
@@ -104,13 +104,13 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
   };
 }
 
-/** Returns the API option for checking roles and admitting machines. */
+/** Returns what the API needs to check the roles of callers, and to admit and revoke machines. */
 function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAccess {
   return {
     role: membership.role,
     registry: registry.access,
-    hooks: machineHooks(membership, admin, registry.units),
-    // `RosterLoop` keeps `lastRead` up to date.
+    hooks: createJoinAndRevokeHooks(membership, admin, registry.units),
+    // `ServerListController` keeps `lastRead` up to date.
     listedServers: () => {
       const roster = membership.etcd === null ? admin.roster.lastRead : null;
       return roster?.servers.map(({ machine }) => machine) ?? null;
@@ -121,7 +121,7 @@ function clusterAccess({ registry, admin }: Context, membership: Membership): Cl
 /** Creates the loops that save the list of servers, renew certificates and follow the address. */
 function createMembershipLoops(
   context: Pick<Context, 'running' | 'registry' | 'admin' | 'clock'> &
-    Pick<NoticesOptions, 'membership' | 'state' | 'log'>,
+    Pick<RestoreNoticeOptions, 'membership' | 'state' | 'log'>,
   { reloadApi, requestReload }: MemberOptions,
 ) {
   const { running, registry, admin, state, clock, log } = context;
@@ -133,7 +133,7 @@ function createMembershipLoops(
     admin.store.reconfigure(await readEtcdOptions(changed, state));
     membership = changed;
     log.info({ servers }, 'the servers have changed');
-    // A full disk must not block `RosterLoop`, so another loop writes the file.
+    // A full disk must not block `ServerListController`, so another loop writes the file.
     saving.kick();
   };
   const save = async (): Promise<void> => {
@@ -145,7 +145,7 @@ function createMembershipLoops(
   const renew = async (): Promise<void> => {
     const servers = membership.servers.map((address) => urlOf(address, 'api'));
     const request = { state, membership, servers, access: registry.access, now: clock.now() };
-    hasUnusedCertificates ||= await renewIfDue(request);
+    hasUnusedCertificates ||= await renewCertificatesIfDue(request);
     if (!hasUnusedCertificates) return;
     admin.store.reconfigure(await readEtcdOptions(membership, state));
     await reloadApi();

@@ -5,29 +5,29 @@ import { hostOf } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
 import { measureHealth } from './health/measure-health.ts';
-import { OwnHealth } from './health/own-health.ts';
-import { peerVersion } from './health/peer-version.ts';
+import { LocalServerHealth } from './health/local-server-health.ts';
+import { fetchEtcdVersion } from './health/peer-version.ts';
 import { HealthReporter } from './health/report-health.ts';
-import { ServerWatch } from './health/server-watch.ts';
-import { surveyMembers, surveyServers } from './health/survey-servers.ts';
-import type { DirectCalls } from './health/survey-servers.ts';
-import { Maintainer } from './maintenance/maintainer.ts';
-import { installedEtcd } from './members/etcd-version.ts';
+import { ServerWatch } from './health/server-status-cache.ts';
+import { surveyExternalEtcd, surveyManagedServers } from './health/survey-servers.ts';
+import type { DirectServerRequests } from './health/survey-servers.ts';
+import { EtcdMaintainer } from './maintenance/maintainer.ts';
+import { installedEtcdVersion } from './members/etcd-version.ts';
 import { etcdService, LocalEtcd } from './members/local-etcd.ts';
 import type { Admission } from './notices/admission.ts';
-import { askMachines } from './notices/ask-machines.ts';
+import { fetchStoreReports } from './notices/ask-machines.ts';
 
 const checkEveryMs = 10_000;
 const directCallTimeoutMs = 2000;
 
 /** Tracks the health of this machine and of all servers. */
 export interface ServerHealthComponent {
-  readonly own: OwnHealth;
+  readonly own: LocalServerHealth;
   readonly watch: ServerWatch;
   /** The health checks and etcd's maintenance. Empty unless this machine runs muster's etcd. */
   readonly loops: readonly Pick<ReconcileLoop, 'run'>[];
   /** Restarts and defragments the local etcd. It runs as one of `loops`. */
-  readonly maintainer?: Maintainer;
+  readonly maintainer?: EtcdMaintainer;
 }
 
 interface Context extends ComponentContext {
@@ -40,7 +40,7 @@ interface Context extends ComponentContext {
 export function createServerHealth(context: Context): ServerHealthComponent {
   const { registry, admin, admission, metrics, clock, log } = context;
   const { membership, state } = context.config;
-  const own = new OwnHealth();
+  const own = new LocalServerHealth();
   const isManaged = membership?.etcd === null;
   const address = isManaged && membership.role === 'server' ? membership.address : null;
   const sources = {
@@ -49,7 +49,7 @@ export function createServerHealth(context: Context): ServerHealthComponent {
     own: () => own.current(),
     direct: address === null ? null : directCalls(state),
   };
-  const survey = () => (isManaged ? surveyServers(sources) : surveyMembers(admin));
+  const survey = () => (isManaged ? surveyManagedServers(sources) : surveyExternalEtcd(admin));
   const watch = new ServerWatch({ survey, isManaged, clock });
   if (membership === undefined || address === null) return { own, watch, loops: [] };
 
@@ -81,16 +81,17 @@ export function createServerHealth(context: Context): ServerHealthComponent {
   return { own, watch, maintainer, loops };
 }
 
-function directCalls(state: string): DirectCalls {
+function directCalls(state: string): DirectServerRequests {
   return {
     reports: async (addresses) => {
       const tls = await readApiTls(tlsPaths(state, 'api')).catch(() => null);
-      const answers = tls && (await askMachines({ addresses, tls, limitMs: directCallTimeoutMs }));
+      const answers =
+        tls && (await fetchStoreReports({ addresses, tls, limitMs: directCallTimeoutMs }));
       return [...(answers?.values() ?? [])].flatMap((answer) => answer?.health ?? []);
     },
-    peerVersion: (address) =>
+    fetchEtcdVersion: (address) =>
       readApiTls(tlsPaths(state, 'etcd')).then(
-        (tls) => peerVersion(urlOf(address, 'peers'), tls, directCallTimeoutMs),
+        (tls) => fetchEtcdVersion(urlOf(address, 'peers'), tls, directCallTimeoutMs),
         () => null,
       ),
   };
@@ -100,8 +101,8 @@ function createMaintainer(
   { registry, admin, admission, clock, log }: Context,
   { machine, address, state }: Record<'machine' | 'address' | 'state', string>,
   { own, watch }: Pick<ServerHealthComponent, 'own' | 'watch'>,
-): Maintainer {
-  return new Maintainer({
+): EtcdMaintainer {
+  return new EtcdMaintainer({
     machine,
     state,
     endpoint: urlOf(address, 'etcd'),
@@ -113,12 +114,12 @@ function createMaintainer(
     survey: () => watch.look(),
     isOwnMember: async () => admission.refusal === null && (await isOwnAddress(address)),
     quotaBytes: () => new LocalEtcd(state).runningQuotaBytes(),
-    installed: installedEtcd,
+    installed: installedEtcdVersion,
     // With this job mode, the restart fails instead of replacing a queued stop job.
     tryRestart: () => systemctl('try-restart', '--job-mode=fail', etcdService),
     returnMs: 60_000,
     settleMs: 5000,
-    patienceMs: 60_000,
+    defragmentTimeoutMs: 60_000,
     pauseMs: { busy: 2000, idle: 10_000 },
   });
 }

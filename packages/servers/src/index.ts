@@ -1,4 +1,4 @@
-export { retireBackups } from './backups/backup-files.ts';
+export { deleteOrArchiveBackups } from './backups/backup-files.ts';
 export { createMember } from './create-member.ts';
 export type { MemberComponent } from './create-member.ts';
 export { createServerHealth } from './create-server-health.ts';
@@ -6,19 +6,29 @@ export type { ServerHealthComponent } from './create-server-health.ts';
 export { startDevEtcd } from './dev-etcd/dev-etcd.ts';
 export type { DevEtcd } from './dev-etcd/dev-etcd.ts';
 export { etcdProgram } from './dev-etcd/etcd-child.ts';
-export type { ServerWatch } from './health/server-watch.ts';
+export type { ServerWatch } from './health/server-status-cache.ts';
 export { readEtcdOptions } from './members/etcd-options.ts';
-export { installedEtcd, minorOf, testedMinor, untestedWarning } from './members/etcd-version.ts';
-export { etcdService, LocalEtcd, moveAside } from './members/local-etcd.ts';
-export type { EtcdSetup } from './members/local-etcd.ts';
-export { newerDataProblem, otherClusterError } from './members/machine-hooks.ts';
+export {
+  installedEtcdVersion,
+  minorVersionOf,
+  testedEtcdMinor,
+  untestedEtcdWarning,
+} from './members/etcd-version.ts';
+export { etcdService, LocalEtcd, renameToOld } from './members/local-etcd.ts';
+export type { EtcdMemberConfig } from './members/local-etcd.ts';
+export { foreignUnitsError, staleServerDataMessage } from './members/machine-hooks.ts';
 export { expiryProblem, ownKey, saveCertificates } from './members/own-certificates.ts';
-export { endpointAddresses, maxVoters, memberOf } from './members/plan-members.ts';
-export { seatServer } from './members/seat-server.ts';
+export { etcdEndpointAddresses, findEtcdMember, maxVoters } from './members/plan-members.ts';
+export { addServerToList } from './members/add-server.ts';
 export { acceptRestoredStore } from './notices/accept-restored-store.ts';
 export { Admission } from './notices/admission.ts';
-export { askMachine, askMachines, forEachAddress, sendNotice } from './notices/ask-machines.ts';
-export { addressesOf, KnownMachines } from './notices/known-machines.ts';
-export { stepDownFile, steppedDownProblem } from './notices/notice-files.ts';
-export { makeNotice } from './notices/server-rounds.ts';
-export { worksForMs } from './notices/store-watch.ts';
+export {
+  fetchStoreReport,
+  fetchStoreReports,
+  maxConcurrentCalls,
+  sendRestoreNotice,
+} from './notices/ask-machines.ts';
+export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines.ts';
+export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
+export { createRestoreNotice } from './notices/server-rounds.ts';
+export { storeResponseTtlMs } from './notices/store-watch.ts';

@@ -4,13 +4,13 @@ import { restore } from './restore/restore.ts';
 import { acceptStore } from './setup/accept-store.ts';
 import { init } from './setup/init.ts';
 import { leave } from './setup/leave.ts';
-import { serveSetup } from './setup/serve-setup.ts';
+import { serveSetupRequest } from './setup/serve-setup.ts';
 
 export { spareAddress, watchAddress } from './address/watch-address.ts';
 
 /** Runs `musterd setup`: carries out the request of the parent musterctl, and exits. */
 export function runSetupProcess(): Promise<never> {
-  return serveSetup(async (setup, request) => {
+  return serveSetupRequest(async (setup, request) => {
     if (request.verb === 'init') await init(setup, request);
     else if (request.verb === 'join') await join(setup, request);
     else if (request.verb === 'set-address') await setAddress(setup, request);

@@ -13,7 +13,7 @@ import {
   readSigningRequest,
 } from '@muster/trust';
 import { orderCertificate } from './acme-order.ts';
-import type { AcmeOptions } from './acme-requests.ts';
+import type { AcmeOrderOptions } from './acme-order-client.ts';
 import { checkCertificateChain } from './check-chain.ts';
 import { exchange } from '../../../client/src/exchange.ts';
 import type { IssuedCertificate } from './issuers.ts';
@@ -66,7 +66,7 @@ async function replyTo(path: string, request: string): Promise<Reply> {
 
 function order(
   replies: typeof script,
-  more: Partial<AcmeOptions> = {},
+  more: Partial<AcmeOrderOptions> = {},
 ): Promise<IssuedCertificate> {
   [script, paths, pauses] = [replies, [], []];
   const clock = {

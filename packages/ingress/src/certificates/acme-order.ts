@@ -2,31 +2,31 @@ import type { Answer } from '@muster/client';
 import type { Fields } from '@muster/core';
 import { createHostRequest, createKey } from '@muster/trust';
 import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
-import { AcmeRequests, isAcmeProblem, locationHeaderOf } from './acme-requests.ts';
-import type { AcmeOptions } from './acme-requests.ts';
+import { AcmeOrderClient, isAcmeProblem, locationHeaderOf } from './acme-order-client.ts';
+import type { AcmeOrderOptions } from './acme-order-client.ts';
 import { checkCertificateChain } from './check-chain.ts';
-import { OrderError } from './issuers.ts';
+import { AcmeError } from './issuers.ts';
 import type { IssuedCertificate } from './issuers.ts';
 
 /**
  * Orders a certificate with a new key for one host (RFC 8555). The proxies answer every challenge,
  * so nothing has to be prepared. The CA's default profile and lifetime apply.
- * @throws {OrderError}
+ * @throws {AcmeError}
  */
-export async function orderCertificate(options: AcmeOptions): Promise<IssuedCertificate> {
-  const requests = new AcmeRequests(options);
+export async function orderCertificate(options: AcmeOrderOptions): Promise<IssuedCertificate> {
+  const requests = new AcmeOrderClient(options);
   return carryOut(requests, options.host).catch((error: unknown) => {
     if (!isAcmeProblem(error, 'accountDoesNotExist')) throw error;
     return carryOut(requests, options.host);
   });
 }
 
-async function carryOut(requests: AcmeRequests, host: string): Promise<IssuedCertificate> {
+async function carryOut(requests: AcmeOrderClient, host: string): Promise<IssuedCertificate> {
   const identifiers = [{ type: 'dns', value: host }];
   let response = await requests.ask(await requests.signIn(), { identifiers });
   const url = locationHeaderOf(response);
   const order = <T>(read: (f: Fields) => T): T => parseAcmeResponse(response, 'order', read);
-  // The CA may return an order that an earlier attempt has left at any stage.
+  // The CA may return an unfinished order from an earlier attempt, so handle every status.
   if (statusOf(response) === 'pending') {
     for (const each of order((f) => f.listOfTexts('authorizations')))
       await authorize(requests, each);
@@ -37,7 +37,7 @@ async function carryOut(requests: AcmeRequests, host: string): Promise<IssuedCer
     const csr = (await createHostRequest(key, host)).toString('base64url');
     const finalize = order((f) => f.text('finalize'));
     response = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
-      if (!(error instanceof OrderError)) throw error;
+      if (!(error instanceof AcmeError)) throw error;
       if (!error.facts.isTransient && !error.facts.isNotFound) throw error;
       // Read the order again: only the response may have been lost, and the certificate may exist.
       await requests.pauseOrThrow(error, 1);
@@ -49,13 +49,13 @@ async function carryOut(requests: AcmeRequests, host: string): Promise<IssuedCer
   response = await pollWhile(['processing', 'ready'], requests, { url, last: response });
   if (statusOf(response) !== 'valid') {
     const reason = order(acmeErrorText) ?? `the order is ${statusOf(response)}`;
-    throw new OrderError(`the CA has issued no certificate: ${reason}`);
+    throw new AcmeError(`the CA has issued no certificate: ${reason}`);
   }
   const { body } = await requests.read(order((f) => f.text('certificate')));
   return checkCertificateChain(body, { key, host });
 }
 
-async function authorize(requests: AcmeRequests, url: string): Promise<void> {
+async function authorize(requests: AcmeOrderClient, url: string): Promise<void> {
   let response = await requests.read(url);
   const challenge = <T>(read: (f: Fields) => T): T | undefined =>
     parseAcmeResponse(response, 'authorization', (f) => {
@@ -64,7 +64,7 @@ async function authorize(requests: AcmeRequests, url: string): Promise<void> {
     });
   if (statusOf(response) === 'pending') {
     const offered = challenge((f) => ({ url: f.text('url'), status: f.text('status') }));
-    if (offered === undefined) throw new OrderError('the CA does not offer the challenge http-01');
+    if (offered === undefined) throw new AcmeError('the CA does not offer the challenge http-01');
     if (offered.status === 'pending') response = await requests.ask(offered.url, {});
     let polls = 0;
     do {
@@ -81,13 +81,13 @@ async function authorize(requests: AcmeRequests, url: string): Promise<void> {
   throw notValidated(challenge(acmeErrorText) ?? `the authorization is ${statusOf(response)}`);
 }
 
-function notValidated(reason: string): OrderError {
-  return new OrderError(`the CA could not validate the host: ${reason}`);
+function notValidated(reason: string): AcmeError {
+  return new AcmeError(`the CA could not validate the host: ${reason}`);
 }
 
 async function pollWhile(
   statuses: readonly string[],
-  requests: AcmeRequests,
+  requests: AcmeOrderClient,
   { url, last }: { readonly url: string; readonly last?: Answer },
 ): Promise<Answer> {
   let response = last ?? (await requests.read(url));

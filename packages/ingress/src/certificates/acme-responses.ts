@@ -1,13 +1,13 @@
 import type { Answer } from '@muster/client';
 import { parseRecord } from '@muster/core';
 import type { Fields } from '@muster/core';
-import { OrderError } from './issuers.ts';
+import { AcmeError } from './issuers.ts';
 
-/** Parses the JSON body of a response from the CA. @throws {OrderError} if it is malformed */
+/** Parses the JSON body of a response from the CA. @throws {AcmeError} if it is malformed */
 export function parseAcmeResponse<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
   const parsed = parseRecord(body, read);
   if (parsed.type === 'parsed') return parsed.record;
-  throw new OrderError(`the CA has sent no valid ACME ${what} (${parsed.problem})`);
+  throw new AcmeError(`the CA has sent no valid ACME ${what} (${parsed.problem})`);
 }
 
 /** Some CAs send null for a field that they could leave out. */
@@ -31,14 +31,14 @@ function readProblem(f: Fields): { readonly type: string | undefined; readonly p
   return { type, phrase: phrases.join('; ') };
 }
 
-/** Converts an HTTP error response of the CA to an `OrderError`. */
-export function errorFromResponse(answer: Answer, now: number): OrderError {
+/** Converts an HTTP error response of the CA to an `AcmeError`. */
+export function errorFromResponse(answer: Answer, now: number): AcmeError {
   const { status, body } = answer;
   const parsed = parseRecord(body, readProblem);
   const { type, phrase = '' } = parsed.type === 'parsed' ? parsed.record : {};
   const isLimit = status === 429 || type === 'rateLimited';
-  const askedMs = isLimit || status === 503 ? retryAfterOf(answer, now) : undefined;
-  return new OrderError(`the CA has answered with status ${status}${phrase && `: ${phrase}`}`, {
+  const askedMs = isLimit || status === 503 ? parseRetryAfter(answer, now) : undefined;
+  return new AcmeError(`the CA has answered with status ${status}${phrase && `: ${phrase}`}`, {
     type,
     retryAfterMs: askedMs ?? (isLimit ? 0 : undefined),
     isTransient: status >= 500,
@@ -47,7 +47,7 @@ export function errorFromResponse(answer: Answer, now: number): OrderError {
 }
 
 /** Returns `Retry-After` in ms. A date counts from the CA's own time, since clocks may differ. */
-export function retryAfterOf({ headers }: Answer, now: number): number | undefined {
+export function parseRetryAfter({ headers }: Answer, now: number): number | undefined {
   const text = headers['retry-after'] ?? '';
   if (/^\d+$/.test(text)) return Number(text) * 1000;
   const ms = Date.parse(text) - (Date.parse(headers.date ?? '') || now);

@@ -1,11 +1,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { OrderError } from './issuers.ts';
+import { AcmeError } from './issuers.ts';
 import type { IssuedCertificate } from './issuers.ts';
 
 /**
  * Checks that a PEM chain matches the key and the host. Any text between its certificates is
  * dropped. Their validity is not compared with the current time, as the local clock may be wrong.
- * @throws {OrderError}
+ * @throws {AcmeError}
  */
 export function checkCertificateChain(
   text: string,
@@ -13,7 +13,7 @@ export function checkCertificateChain(
 ): IssuedCertificate {
   const chain = certificatesIn(text);
   const [leaf] = chain;
-  const refusal = (what: string): OrderError => new OrderError(`the CA has sent ${what}`);
+  const refusal = (what: string): AcmeError => new AcmeError(`the CA has sent ${what}`);
   if (leaf === undefined) throw refusal('no readable certificate');
   if (!leaf.checkPrivateKey(createPrivateKey(key))) throw refusal('a certificate for another key');
   if (leaf.checkHost(host, { subject: 'never' }) === undefined)

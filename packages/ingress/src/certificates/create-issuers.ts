@@ -7,7 +7,7 @@ import { orderCertificate } from './acme-order.ts';
 import { checkCertificateChain } from './check-chain.ts';
 import type { Issuers } from './issuers.ts';
 
-export function createIssuers(clock: Clock): Issuers {
+export function createCertificateIssuers(clock: Clock): Issuers {
   return {
     createAuthority: () => createRouteAuthority(clock.now()),
     issueInternal: async (authority, host) => {

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { createIssuers } from './create-issuers.ts';
+import { createCertificateIssuers } from './create-issuers.ts';
 
-const issuers = createIssuers(createClock());
+const issuers = createCertificateIssuers(createClock());
 const cwd = mkdtempSync(join(tmpdir(), 'muster-route-ca-'));
 afterAll(() => rmSync(cwd, { recursive: true }));
 

@@ -6,7 +6,7 @@ export interface IssuedCertificate extends Omit<RouteCertificate, 'source'> {
   readonly pem: string;
 }
 
-export interface OrderRequest {
+export interface AcmeOrderRequest {
   readonly directory: string;
   readonly accountKey: string;
   readonly host: string;
@@ -19,12 +19,12 @@ export interface Issuers {
   createAccountKey(): string;
   thumbprintOf(accountKey: string): string;
   /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */
-  order(request: OrderRequest, signal: AbortSignal): Promise<IssuedCertificate>;
+  order(request: AcmeOrderRequest, signal: AbortSignal): Promise<IssuedCertificate>;
   /** Whether the host responds to a challenge as a CA expects. Takes seconds, and never rejects. */
   answersChallenge(host: string, thumbprint: string, signal: AbortSignal): Promise<boolean>;
 }
 
-interface OrderErrorFacts {
+interface AcmeErrorFacts {
   /** The type of an ACME problem without its prefix, such as `badNonce`. */
   readonly type?: string | undefined;
   /** The delay that the CA demands before a retry. 0 means a rate limit without a stated delay. */
@@ -34,10 +34,10 @@ interface OrderErrorFacts {
   readonly isNotFound?: boolean;
 }
 
-export class OrderError extends Error {
-  readonly facts: OrderErrorFacts;
+export class AcmeError extends Error {
+  readonly facts: AcmeErrorFacts;
 
-  constructor(message: string, facts: OrderErrorFacts = {}) {
+  constructor(message: string, facts: AcmeErrorFacts = {}) {
     super(message);
     this.facts = facts;
   }

@@ -16,7 +16,7 @@ const maxProblemLength = 600;
 
 interface Failure {
   readonly message: string;
-  /** The delay that the CA demands before a retry, as in `OrderError`. */
+  /** The delay that the CA demands before a retry, as in `AcmeError`. */
   readonly retryAfterMs: number | undefined;
   readonly isPathBroken: boolean;
 }
@@ -50,7 +50,7 @@ export function orderAfterFailure(
  * other, and is followed by a full backoff. So there are at most four in an hour, and Let's Encrypt
  * allows five to fail.
  */
-export function orderAfterPathFixed(order: CertificateOrder, now: number): CertificateOrder {
+export function orderAfterChallengeFixed(order: CertificateOrder, now: number): CertificateOrder {
   return { ...order, nextAt: Math.min(order.nextAt, now), challengePath: 'mended' };
 }
 
@@ -60,7 +60,7 @@ export function clampRetryTime(order: CertificateOrder, now: number): Certificat
   return order.nextAt > now + longestMs ? { ...order, nextAt: now + firstPauseMs } : null;
 }
 
-export interface OrderAttempt {
+export interface IssuanceAttempt {
   /** The route's record at the time when the attempt was planned. */
   readonly route: RouteHost;
   readonly source: string;
@@ -69,7 +69,7 @@ export interface OrderAttempt {
   readonly replaces: Revision;
 }
 
-export type OrderOutcome = OrderAttempt &
+export type IssuanceOutcome = IssuanceAttempt &
   (
     | { readonly type: 'issued'; readonly issued: IssuedCertificate }
     | { readonly type: 'failed'; readonly order: CertificateOrder }
@@ -79,8 +79,8 @@ export type OrderOutcome = OrderAttempt &
  * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
-export function routeForOutcome(
-  outcome: OrderOutcome,
+export function routeToStoreOutcome(
+  outcome: IssuanceOutcome,
   { routes, credentials }: Pick<ClusterSnapshot, 'routes' | 'credentials'>,
   certificates: string,
 ): RouteHost | null {

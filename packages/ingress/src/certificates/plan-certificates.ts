@@ -29,7 +29,7 @@ export interface CertificatePlan {
   readonly probes: readonly RouteHost[];
 }
 
-/** The priority of needs. Optional renewals go first, as they run only while others are pending. */
+/** The order of issuance. Optional renewals go early, as they run only while due ones remain. */
 const ranks: readonly (RenewalUrgency | null)[] = ['missing', 'optional', 'urgent', 'due'];
 
 /** @param now - in ms since the epoch */
@@ -45,7 +45,7 @@ export function planCertificates(records: Records, proxy: Proxy, now: number): C
   const possible = needy.filter(({ route, source, need }) => {
     if (now < (route.order?.nextAt ?? 0)) return false;
     if (source === 'internal' || records.acme?.directory !== source) return true;
-    // One broken proxy must not let all certificates expire.
+    // Normally wait for all proxies, but let no single broken proxy block an urgent renewal.
     return answering === 'all' || (answering === 'some' && need === 'urgent');
   });
   const renews = possible.some(({ need }) => need === 'due' || need === 'urgent');
@@ -75,7 +75,10 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
   });
 }
 
-/** Returns the order to keep. It stays until its retry time, so a re-added route still waits. */
+/**
+ * Returns the stored order, or undefined if it is obsolete. An order is kept until its retry time,
+ * so that removing and adding a route does not bypass the backoff.
+ */
 function fittingOrder(
   { route: { order }, source, need }: HostNeed,
   now: number,
@@ -85,7 +88,7 @@ function fittingOrder(
   return clampRetryTime(order, now) ?? order;
 }
 
-/** Tells how many entry machines can answer challenges. One without a report counts as unable. */
+/** Whether all, some or no proxies can respond to ACME challenges, according to their reports. */
 function answeringProxies(
   { acme, proxies, machines }: Records,
   { certificates, entryMachines }: Proxy,

@@ -1,13 +1,13 @@
-import { enabledServers, holdServerName } from './tables.ts';
-import type { ProxyTables } from './tables.ts';
+import { dummyServerName, enabledServerNames } from './tables.ts';
+import type { BackendTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
 export interface RunningProxy {
-  /** The `structureHash` of the configuration that the worker has loaded. */
+  /** The `proxyConfigHash` of the configuration that the worker has loaded. */
   readonly hash: string;
   /** Whether the readiness endpoint responds with 503, because the proxy is about to stop. */
   readonly isLeaving: boolean;
-  /** Whether each server is enabled, by backend and server. It omits those of the operator. */
+  /** Maps backend and server name to whether it is enabled. Omits servers added by directives. */
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
 }
 
@@ -25,12 +25,15 @@ export type ProxyCommand =
   | { readonly type: 'stay' };
 
 /**
- * Returns the next commands that bring HAProxy to these tables. Old servers of a backend are
- * disabled only once all new ones are seen to be enabled, so a change takes two rounds.
+ * Returns the next commands that make HAProxy's servers match the tables. Old servers of a backend
+ * are disabled only once all new ones are seen to be enabled, so a change takes two rounds.
  */
-export function tableCommands(tables: ProxyTables, { backends }: RunningProxy): ProxyCommand[] {
+export function commandsToSyncServers(
+  tables: BackendTables,
+  { backends }: RunningProxy,
+): ProxyCommand[] {
   return [...backends].flatMap(([backend, servers]): ProxyCommand[] => {
-    const wanted = enabledServers(tables[backend]);
+    const wanted = enabledServerNames(tables[backend]);
     const missing = [...wanted].filter((server) => servers.get(server) !== true);
     if (missing.length > 0) {
       return missing.flatMap((server) => [
@@ -44,26 +47,26 @@ export function tableCommands(tables: ProxyTables, { backends }: RunningProxy): 
   });
 }
 
-export function commandText(command: ProxyCommand): string {
+export function formatHaproxyCommand(command: ProxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
   const { type, backend, server } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
-  // If the host uses cookies, HAProxy 2.6 gives the new server one only after the second command.
+  // With sticky sessions, HAProxy 2.6 gives a new server its cookie only after the second command.
   return `add server ${backend}/${server} ${server} ${poolDefaults};enable dynamic-cookie backend ${backend}`;
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
-export const inspectCommand = 'show servers state;show acl #1;show info';
+export const haproxyStateQuery = 'show servers state;show acl #1;show info';
 
-/** Parses the response to `inspectCommand`. Null if it is truncated or from a foreign HAProxy. */
-export function parseInspectResponse(answer: string): RunningProxy | null {
+/** Parses the response to `haproxyStateQuery`. Null if truncated or from a foreign HAProxy. */
+export function parseHaproxyState(answer: string): RunningProxy | null {
   const hash = /^description: (\w+)\n/im.exec(answer)?.[1];
   if (hash === undefined) return null;
   const backends = new Map<string, Map<string, boolean>>();
   const rows = answer.matchAll(/^\d+ ((?:host|path):\S+) \d+ (\S+) \S+ \d+ (\d+) /gm);
   for (const [, backend = '', server = '', adminState] of rows) {
-    if (server !== holdServerName && !/^[\da-f:.]+:\d+$/.test(server)) continue;
+    if (server !== dummyServerName && !/^[\da-f:.]+:\d+$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     // The lowest bit of srv_admin_state stands for maintenance.
     backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));

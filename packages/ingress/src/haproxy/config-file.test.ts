@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import type { Address } from '../../../core/src/model/address.ts';
-import { commandText, tableCommands } from './commands.ts';
-import { certificateList, proxyFile } from './config-file.ts';
-import { backendOf, planTables } from './tables.ts';
+import { commandsToSyncServers, formatHaproxyCommand } from './commands.ts';
+import { proxyFile, renderCrtList } from './config-file.ts';
+import { backendOf, planBackendTables } from './tables.ts';
 
 const site = { certificates: '/c', runtime: '/r', addresses: ['::'], httpPort: 80, httpsPort: 443 };
 const usual = { host: 'a.test', path: '/api', ip: '10.0.0.1', port: 81, thumbprint: 'print' };
@@ -19,7 +19,7 @@ function tablesOf({ host, path, ip, port }: typeof usual) {
     routes,
     modRevision: 1,
   };
-  return planTables({ records: new Map([['u/m', address]]), unreadable: [] }, {}, new Set());
+  return planBackendTables({ records: new Map([['u/m', address]]), unreadable: [] }, {}, new Set());
 }
 
 /** Returns all lines for HAProxy, with `w` for each word that has no character of its syntax. */
@@ -29,7 +29,7 @@ function shapeOf(input: typeof usual): string {
   const hosts = [{ host, paths: [{ path, isPlain: false }], certificate, isClosed: false }];
   const directives = [{ name: `route-haproxy.x${host}`, revision: 1, text: '' }];
   const structure = { hosts, directives, thumbprint, isPartial: false };
-  const text = proxyFile(structure, tablesOf(input), site) + certificateList(structure).text;
+  const text = proxyFile(structure, tablesOf(input), site) + renderCrtList(structure).text;
   return text.replace(/^backend unused:[a-z\d.-]+\n\n/m, '').replace(/[\w.:/~][\w.:/~-]*/g, 'w');
 }
 
@@ -60,8 +60,8 @@ test('an old server is disabled only once the new one is enabled', () => {
     const backends = new Map([
       [backend, new Map(Object.entries({ hold: true, old: true, ...servers }))],
     ]);
-    return tableCommands(tablesOf(usual), { hash: '', isLeaving: false, backends }).map(
-      commandText,
+    return commandsToSyncServers(tablesOf(usual), { hash: '', isLeaving: false, backends }).map(
+      formatHaproxyCommand,
     );
   };
   const server = `server ${backend}/10.0.0.1:81`;
@@ -75,8 +75,10 @@ test('an old server is disabled only once the new one is enabled', () => {
 
 test('a copy whose record cannot be read stays in its table', () => {
   const before = tablesOf(usual);
-  expect(planTables({ records: new Map(), unreadable: ['u/m'] }, before, new Set())).toEqual(
+  expect(planBackendTables({ records: new Map(), unreadable: ['u/m'] }, before, new Set())).toEqual(
     before,
   );
-  expect(planTables({ records: new Map(), unreadable: ['v/m'] }, before, new Set())).toEqual({});
+  expect(planBackendTables({ records: new Map(), unreadable: ['v/m'] }, before, new Set())).toEqual(
+    {},
+  );
 });

@@ -7,8 +7,8 @@ import {
   routePathProblem,
 } from '@muster/core/routes';
 import type { RoutePath } from '@muster/core/routes';
-import { backendOf, enabledServers, holdServerName } from './tables.ts';
-import type { ProxyTables } from './tables.ts';
+import { backendOf, dummyServerName, enabledServerNames } from './tables.ts';
+import type { BackendTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
 export interface ProxyCredential {
@@ -54,11 +54,11 @@ const anySite: ProxyMachineSettings = {
   httpsPort: 0,
 };
 
-/** Caches the hashes, because each change of a table writes the file with the same structure. */
+/** Caches the hashes, because the file is rendered again whenever a backend server changes. */
 const hashes = new WeakMap<ProxyStructure, string>();
 
 /** Hashes the rendered structure, so the hash also changes if a new musterd renders other lines. */
-export function structureHash(structure: ProxyStructure): string {
+export function proxyConfigHash(structure: ProxyStructure): string {
   const hash = hashes.get(structure) ?? digest(sections(structure, {}, anySite, ''));
   hashes.set(structure, hash);
   return hash;
@@ -66,10 +66,10 @@ export function structureHash(structure: ProxyStructure): string {
 
 export function proxyFile(
   structure: ProxyStructure,
-  tables: ProxyTables,
+  tables: BackendTables,
   site: ProxyMachineSettings,
 ): string {
-  return sections(structure, tables, site, structureHash(structure));
+  return sections(structure, tables, site, proxyConfigHash(structure));
 }
 
 /** Each revision gets its own file, so that a new one leaves the current configuration intact. */
@@ -78,7 +78,7 @@ export function certificateFile({ name, revision }: ProxyCredential): string {
 }
 
 /** Returns HAProxy's `crt-list`. It names each host, so the names in a certificate are ignored. */
-export function certificateList(structure: ProxyStructure): { file: string; text: string } {
+export function renderCrtList(structure: ProxyStructure): { file: string; text: string } {
   const text = validHosts(structure)
     .map(({ host, certificate }) =>
       certificate ? `${certificateFile(certificate)} ${host}\n` : '',
@@ -106,7 +106,7 @@ function longestFirst(paths: readonly RoutePath[]): RoutePath[] {
 
 function sections(
   structure: ProxyStructure,
-  tables: ProxyTables,
+  tables: BackendTables,
   site: ProxyMachineSettings,
   hash: string,
 ): string {
@@ -134,14 +134,14 @@ function sections(
     ]),
     section('defaults', defaults),
     section('frontend entry', [
-      // Closing in the frontend would override hosts whose directives keep connections to copies.
+      // Keep-alive here lets the directives of a host enable keep-alive to its backend servers.
       'option http-keep-alive',
       ...binds(structure, site),
       ...ownPaths(structure),
       ...routing(hosts, own),
     ]),
     section('backend newest', [
-      // The second pass through the frontend logs the request, and has the timeouts of its host.
+      // This backend only relays to the frontend, which logs the request and applies its timeouts.
       'http-request set-log-level silent',
       'timeout server 24d',
       `server newest '${site.runtime}/newest.sock' send-proxy-v2`,
@@ -179,11 +179,11 @@ const defaults = [
   // Without this, `balance source` in a directive would make HAProxy refuse `add server`.
   'hash-type consistent',
   'option idle-close-on-response',
-  // Each request has its own connection to a copy, so the kernel's table shows the open ones.
+  // With one backend connection per request, /proc/net/tcp shows which requests are in flight.
   'option http-server-close',
   'option redispatch 1',
   'retry-on conn-failure',
-  // The product of these two settings is `requestHoldMs`.
+  // The product of these two settings is `backendWaitMs`.
   'retries 120',
   'timeout connect 500ms',
   'timeout http-request 10s',
@@ -200,7 +200,7 @@ const defaults = [
 function binds(structure: ProxyStructure, site: ProxyMachineSettings): Line[] {
   const bind = (port: number): string =>
     `bind ${site.addresses.map((address) => `${address}:${port}`).join(',')} v6only`;
-  const { file, text } = certificateList(structure);
+  const { file, text } = renderCrtList(structure);
   return [
     bind(site.httpPort),
     text !== '' &&
@@ -235,7 +235,7 @@ function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
     .map(
       ([host]) => `http-request set-var(txn.direct) bool(1) if { var(txn.host) -m str ${host} }`,
     );
-  // The second pass needs a connection too, so first passes must not take all of them.
+  // A relayed request needs a second connection, so relay only while half of them are free.
   const hasRoom = `{ fe_conn lt ${Math.floor((Number(ownLimit(directives)) || maxConnections) / 2)} }`;
   return [
     '.if version_before(3.0)',
@@ -254,10 +254,10 @@ function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, s
     'http-request set-header X-Forwarded-For %[src]',
     'http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)] unless relayed',
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower',
-    // Many programs do not understand `GET http://host/path`.
+    // Convert `GET http://host/path` to `GET /path`, because many backends reject absolute URLs.
     'http-request set-uri %[pathq] if !{ url_beg / } { path_beg / }',
     ...relayOfPosts(directives),
-    // An old worker forwards to the newest one, because its own tables cannot be changed.
+    // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
     'use_backend newest if { stopping } !leaving',
     ...hosts.flatMap(({ host, paths }) =>
       paths.map(
@@ -271,7 +271,7 @@ function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, s
   ];
 }
 
-function backends(served: ServedHost, tables: ProxyTables, directives: Line): string[] {
+function backends(served: ServedHost, tables: BackendTables, directives: Line): string[] {
   const { host, paths, certificate, isClosed } = served;
   const withoutTls =
     certificate === null
@@ -280,12 +280,12 @@ function backends(served: ServedHost, tables: ProxyTables, directives: Line): st
   return paths.map(({ path, wasPlain = false, ...scheme }) => {
     const isPlain = scheme.isPlain || (wasPlain && certificate === null);
     const name = backendOf(routeKey({ host, path }));
-    const enabled = enabledServers(tables[name]);
+    const enabled = enabledServerNames(tables[name]);
     return section(`backend ${name}`, [
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && answer(503, 'The directives of this host are not loaded.'),
-      ...[...enabled].map((server) => server !== holdServerName && `server ${server} ${server}`),
-      `server ${holdServerName} 127.0.0.1:1 backup${enabled.has(holdServerName) ? '' : ' disabled'}`,
+      ...[...enabled].map((server) => server !== dummyServerName && `server ${server} ${server}`),
+      `server ${dummyServerName} 127.0.0.1:1 backup${enabled.has(dummyServerName) ? '' : ' disabled'}`,
       directives && withDynamicCookie(directives, host),
     ]);
   });

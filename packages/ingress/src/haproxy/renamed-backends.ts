@@ -3,7 +3,7 @@ import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
 import type { ProxyStructure } from './config-file.ts';
 import { backendOf } from './tables.ts';
-import type { ProxyTable, ProxyTables } from './tables.ts';
+import type { BackendTable, BackendTables } from './tables.ts';
 
 /**
  * Adds tables for paths that were removed, because HAProxy uses their backends until the reload.
@@ -11,23 +11,23 @@ import type { ProxyTable, ProxyTables } from './tables.ts';
  * units. Any other path gets the table of the route that now covers it.
  * @param before - the last result
  */
-export function withRemovedPathTables(
-  tables: ProxyTables,
-  before: ProxyTables,
+export function addTablesForRemovedPaths(
+  tables: BackendTables,
+  before: BackendTables,
   loaded: ProxyStructure,
   {
     routes,
     addresses,
   }: { routes: WatchedSnapshot<RouteHost>; addresses: WatchedSnapshot<Address> },
-): ProxyTables {
-  const inherited: Record<string, ProxyTable> = {};
+): BackendTables {
+  const inherited: Record<string, BackendTable> = {};
   for (const { host, paths } of loaded.hosts) {
     const wanted = routes.records.get(host)?.paths ?? [];
     const backend = ({ path }: RoutePath): string => backendOf(routeKey({ host, path }));
     for (const lost of without(paths, wanted)) {
       const old = before[backend(lost)];
       const added = without(wanted, paths);
-      const tableOf = (renamed: RoutePath | undefined): ProxyTable | undefined =>
+      const tableOf = (renamed: RoutePath | undefined): BackendTable | undefined =>
         renamed === undefined || (lost.isPlain && !renamed.isPlain)
           ? undefined
           : tables[backend(renamed)];
@@ -45,8 +45,11 @@ export function withRemovedPathTables(
   return { ...inherited, ...tables };
 }
 
-/** Finds the units of an old table in the new tables, and prefers a table with the same port. */
-function movedCopies(old: ProxyTable, successors: readonly ProxyTable[]): ProxyTable | undefined {
+/** For a renamed path, finds its units in the new tables, preferably with the same port. */
+function movedCopies(
+  old: BackendTable,
+  successors: readonly BackendTable[],
+): BackendTable | undefined {
   const units = new Set([...old.servers.map(({ unit }) => unit), ...(old.awaited ?? [])]);
   const ports = new Set(old.servers.map(({ port }) => port));
   const moved = successors
@@ -58,11 +61,11 @@ function movedCopies(old: ProxyTable, successors: readonly ProxyTable[]): ProxyT
   return starting && { servers: [], holds: starting.holds, awaited: [...units] };
 }
 
-/** Returns the copies that still have an address. A copy is not stopped while it is in a table. */
+/** Keeps the servers that still have an address record, as a copy cannot stop while listed. */
 function remainingCopies(
-  old: ProxyTable,
+  old: BackendTable,
   { records }: WatchedSnapshot<Address>,
-): ProxyTable | undefined {
+): BackendTable | undefined {
   const present = new Set([...records.values()].map(({ unit, machine }) => `${unit}/${machine}`));
   const servers = old.servers.filter(({ unit, machine }) => present.has(`${unit}/${machine}`));
   return servers.length > 0 ? { servers, holds: true } : undefined;

@@ -3,14 +3,14 @@ import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { certificateFinder, isProxyCredential, proxyCredentials } from '@muster/core/routes';
 import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
 
-export interface StructureRecords {
+export interface ProxySourceRecords {
   readonly routes: WatchedSnapshot<RouteHost>;
   readonly credentials: WatchedSnapshot<Credential>;
   readonly acme: WatchedSnapshot<AcmeAccount>;
 }
 
-/** The structure that the records ask for. Its values are neither fetched nor checked. */
-export interface WantedStructure extends Pick<ProxyStructure, 'directives' | 'thumbprint'> {
+/** The desired proxy configuration, before its credentials are fetched and validated. */
+export interface DesiredProxyConfig extends Pick<ProxyStructure, 'directives' | 'thumbprint'> {
   readonly hosts: readonly Omit<ServedHost, 'isClosed'>[];
 }
 
@@ -23,11 +23,11 @@ export function isDirectiveCredential(name: string): boolean {
  * @param present - the current structure, which stands in for unreadable records
  * @param now - in ms since the epoch
  */
-export function wantedStructure(
-  { routes, credentials, acme }: StructureRecords,
+export function desiredProxyConfig(
+  { routes, credentials, acme }: ProxySourceRecords,
   present: ProxyStructure,
   now: number,
-): WantedStructure {
+): DesiredProxyConfig {
   const find = certificateFinder(credentials.records, now);
   const before = new Map(present.hosts.map(({ host, certificate }) => [host, certificate]));
   const certificateOf = (host: string): ProxyCredential | null => {
@@ -54,7 +54,7 @@ export function wantedStructure(
 }
 
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
-export function structureRevision({ routes, credentials }: StructureRecords): Revision {
+export function latestProxyRevision({ routes, credentials }: ProxySourceRecords): Revision {
   const own = [...credentials.records.values()].filter(({ name }) => isProxyCredential(name));
   return [...routes.records.values(), ...own].reduce(
     (max, each) => Math.max(max, each.modRevision),
@@ -63,22 +63,22 @@ export function structureRevision({ routes, credentials }: StructureRecords): Re
 }
 
 /** Returns the certificates and directives of a structure by their names. */
-export function credentialsIn({
+export function proxyCredentialsIn({
   hosts,
   directives,
-}: WantedStructure): Map<string, ProxyCredential> {
+}: DesiredProxyConfig): Map<string, ProxyCredential> {
   const values = [...hosts.flatMap(({ certificate }) => certificate ?? []), ...directives];
   return new Map(values.map((value) => [value.name, value]));
 }
 
 /** Builds the structure from the available credentials. An old certificate stays until replaced. */
-export function structureWithCredentials(
-  wanted: WantedStructure,
+export function buildProxyStructure(
+  wanted: DesiredProxyConfig,
   present: ProxyStructure,
   values: ReadonlyMap<string, ProxyCredential>,
 ): ProxyStructure {
   const before = new Map(present.hosts.map((each) => [each.host, each]));
-  const [wants, had] = [credentialsIn(wanted), credentialsIn(present)];
+  const [wants, had] = [proxyCredentialsIn(wanted), proxyCredentialsIn(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {
     const old = before.get(host);
     const own = proxyCredentials.directives + host;

@@ -3,24 +3,24 @@ import type { Address, WatchedSnapshot } from '@muster/core';
 import type { RouteCopy } from '@muster/core/routes';
 import { copiesByRoute, tableOf } from '@muster/core/routes';
 
-export type ProxyServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
+export type BackendServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
 
-export interface ProxyTable {
-  readonly servers: readonly ProxyServer[];
-  /** Whether requests wait for a server while there is none. False once that has timed out. */
+export interface BackendTable {
+  readonly servers: readonly BackendServer[];
+  /** Whether requests wait, instead of failing, while there is no server. False after a timeout. */
   readonly holds: boolean;
   /** If the table has no servers, the units whose copies it is waiting for. */
   readonly awaited?: readonly string[];
 }
 
 /** The tables by backend name. A route without a table has no copy, and responds with 503. */
-export type ProxyTables = Readonly<Record<string, ProxyTable>>;
+export type BackendTables = Readonly<Record<string, BackendTable>>;
 
-/** Requests wait this long for a route to get a server. */
-export const requestHoldMs = 60_000;
+/** How long HAProxy makes a request wait while its route has no backend server. */
+export const backendWaitMs = 60_000;
 
-/** The name of a backup server that refuses connections, so that HAProxy keeps trying. */
-export const holdServerName = 'hold';
+/** A dummy backup server that refuses connections, so that HAProxy retries and requests wait. */
+export const dummyServerName = 'hold';
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
 export function backendOf(key: string): string {
@@ -30,31 +30,31 @@ export function backendOf(key: string): string {
 }
 
 /** Returns a server's name, which is also its address. The port follows the last colon. */
-export function backendServerName({ ip, port }: Pick<ProxyServer, 'ip' | 'port'>): string {
+export function backendServerName({ ip, port }: Pick<BackendServer, 'ip' | 'port'>): string {
   return `${ip.includes(':') ? new URL(`http://[${ip}]`).hostname.slice(1, -1) : ip}:${port}`;
 }
 
 /** Returns the names of the servers that have to be enabled, each of them once. */
-export function enabledServers(table: ProxyTable | undefined): ReadonlySet<string> {
+export function enabledServerNames(table: BackendTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
   return new Set([
     ...table.servers.map(backendServerName),
-    ...(table.holds ? [holdServerName] : []),
+    ...(table.holds ? [dummyServerName] : []),
   ]);
 }
 
 /**
  * Computes the servers of each backend from the address records.
  * @param before - the last tables, which stand in for unreadable records
- * @param overdue - the backends that have been holding requests for `requestHoldMs`
+ * @param overdue - the backends that have been holding requests for `backendWaitMs`
  */
-export function planTables(
+export function planBackendTables(
   { records, unreadable }: WatchedSnapshot<Address>,
-  before: ProxyTables,
+  before: BackendTables,
   overdue: ReadonlySet<string>,
-): ProxyTables {
-  const found = new Map<string, ProxyServer[]>();
-  const awaited = new Map<string, Pick<ProxyTable, 'awaited'>>();
+): BackendTables {
+  const found = new Map<string, BackendServer[]>();
+  const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
   for (const [key, copies] of copiesByRoute(records.values())) {
     const servers = tableOf(copies).map(({ unit, machine, ip, port }) => ({
       unit,
@@ -71,7 +71,7 @@ export function planTables(
     const kept = servers.filter((server) => unknown.has(addressKey(server)));
     if (kept.length > 0) found.set(backend, [...(found.get(backend) ?? []), ...kept]);
   }
-  const tables: Record<string, ProxyTable> = {};
+  const tables: Record<string, BackendTable> = {};
   for (const [backend, servers] of found) {
     const hasGivenUp = before[backend]?.holds === false || overdue.has(backend);
     servers.sort((a, b) => (addressKey(a) < addressKey(b) ? -1 : 1));
@@ -84,6 +84,6 @@ export function planTables(
   return tables;
 }
 
-function addressKey({ unit, machine }: ProxyServer): string {
+function addressKey({ unit, machine }: BackendServer): string {
   return `${unit}/${machine}`;
 }

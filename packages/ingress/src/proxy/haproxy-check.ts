@@ -92,7 +92,7 @@ export function redactDirectiveValues(
       .replace(/(?<!\w)'.*?'(?!\w)|<.*?>/g, (quote) =>
         quote.match(word)?.some((each) => values.has(each)) ? "'…'" : quote,
       )
-      // Outside of quotes, a short word is HAProxy's own, or a port.
+      // Outside of quotes, redact only long words: short ones are HAProxy's own text or a port.
       .replace(word, (each) => (each.length > 5 && values.has(each) ? '…' : each))
       .slice(0, maxMessageLength)
   );
@@ -120,7 +120,7 @@ function trimmedLines(text: string): string[] {
 }
 
 /** Returns why directives would do harm that `haproxy -c` does not see, or null. */
-export async function findRuntimeProblem(
+export async function findUnsafeDirective(
   { directives }: ProxyStructure,
   user: ProxyUser,
 ): Promise<string | null> {
@@ -128,7 +128,7 @@ export async function findRuntimeProblem(
     const fixed = /^[ \t]*(balance[ \t]+static-rr|hash-type[ \t]+map-based)\b/m.exec(text)?.[1];
     if (fixed !== undefined && name !== `${proxyCredentials.directives}sections`)
       return `with "${fixed}" HAProxy takes no new server while it runs: choose another algorithm`;
-    // While a reload waits for a port, HAProxy closes all its other ports.
+    // Reject a port that is in use, because HAProxy closes all its ports while a reload waits.
     for (const [, address = '', digits] of text.matchAll(
       /^[ \t]*bind[ \t]+([\d.]*|\*|::|\[::\]):(\d+)(?!\S)/gm,
     )) {

@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
-import { commandText, inspectCommand, parseInspectResponse } from '../haproxy/commands.ts';
+import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
 import { firstHaproxyAlert } from './haproxy-check.ts';
 
@@ -16,8 +16,8 @@ export async function inspectHaproxy(runtime: string): Promise<RunningProxy | nu
   const path = join(runtime, 'admin.sock');
   // Retry, because a worker that is exiting may truncate its response.
   for (let attempt = 0; attempt < 3; attempt++) {
-    const response = await ask(path, inspectCommand);
-    const running = parseInspectResponse(response ?? '');
+    const response = await ask(path, haproxyStateQuery);
+    const running = parseHaproxyState(response ?? '');
     if (response === null || running !== null) return running;
   }
   throw new Error(`the HAProxy at ${path} does not run with the file of musterd`);
@@ -30,7 +30,7 @@ export async function sendHaproxyCommands(
   for (let at = 0; at < commands.length; at += commandsPerLine) {
     const line = commands
       .slice(at, at + commandsPerLine)
-      .map(commandText)
+      .map(formatHaproxyCommand)
       .join(';');
     await ask(join(runtime, 'admin.sock'), line);
   }

@@ -5,22 +5,22 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core';
 import type { Config } from '@muster/host';
 import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
-import { certificateFile, certificateList, proxyFile } from '../haproxy/config-file.ts';
-import { credentialsIn } from '../haproxy/structure.ts';
+import { certificateFile, proxyFile, renderCrtList } from '../haproxy/config-file.ts';
+import { proxyCredentialsIn } from '../haproxy/structure.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
 import type { ProxyMachineSettings, ProxyStructure } from '../haproxy/config-file.ts';
-import type { ProxyTables } from '../haproxy/tables.ts';
+import type { BackendTables } from '../haproxy/tables.ts';
 import { remoteAddressesOfUser } from './connections.ts';
 import {
   describeDirectiveLine,
   findProxyUser,
-  findRuntimeProblem,
+  findUnsafeDirective,
   redactDirectiveValues,
   runHaproxyCheck,
 } from './haproxy-check.ts';
 import type { ProxyUser } from './haproxy-check.ts';
 import { inspectHaproxy, reloadHaproxy, sendHaproxyCommands } from './haproxy-sockets.ts';
-import type { ProxyHost, StoredProxy } from './proxy-host.ts';
+import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
 
 interface LocalOptions {
   readonly config: Pick<Config, 'state' | 'runtime'>;
@@ -59,7 +59,7 @@ export class LocalHaproxy implements ProxyHost {
     const json = JSON.stringify(stored);
     const { structure, trial, tables } = stored;
     let text = await this.#textOf(trial ?? structure, tables);
-    // Only a reload reads untested directives, so HAProxy can still start if musterd dies now.
+    // Guard new directives so that only a reload reads them. A fresh start uses the proven ones.
     if (trial !== null && !isDeepStrictEqual(trial.directives, structure.directives))
       text = `.if defined(HAPROXY_MWORKER_REEXEC)\n${text}.else\n${await this.#textOf(structure, tables)}.endif\n`;
     await this.#write(
@@ -77,8 +77,8 @@ export class LocalHaproxy implements ProxyHost {
   }
 
   async prune(structure: ProxyStructure): Promise<void> {
-    const used = new Set([...credentialsIn(structure).values()].map(certificateFile));
-    used.add(certificateList(structure).file);
+    const used = new Set([...proxyCredentialsIn(structure).values()].map(certificateFile));
+    used.add(renderCrtList(structure).file);
     for (const file of await this.certificates())
       if (!used.has(file)) await rm(join(this.#certificates, file), { force: true });
   }
@@ -96,7 +96,7 @@ export class LocalHaproxy implements ProxyHost {
     await this.#write(path, text);
     try {
       const refusal = await runHaproxyCheck(program, path, user, signal);
-      if (refusal === null) return await findRuntimeProblem(structure, user);
+      if (refusal === null) return await findUnsafeDirective(structure, user);
       const { directives } = structure;
       return (
         redactDirectiveValues(refusal.message, directives) +
@@ -129,8 +129,8 @@ export class LocalHaproxy implements ProxyHost {
   }
 
   /** Renders the configuration, and writes the `crt-list` file that it refers to. */
-  async #textOf(structure: ProxyStructure, tables: ProxyTables): Promise<string> {
-    const { file, text } = certificateList(structure);
+  async #textOf(structure: ProxyStructure, tables: BackendTables): Promise<string> {
+    const { file, text } = renderCrtList(structure);
     const list = join(this.#certificates, file);
     if (((await readFileIfPresent(list)) ?? '') !== text) await this.#write(list, text);
     // A kernel that has IPv6 binds `::` even if no interface has such an address.

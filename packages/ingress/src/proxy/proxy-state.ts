@@ -11,10 +11,10 @@ import type {
   WatchedSnapshot,
 } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
-import type { ProxyServer } from '../haproxy/tables.ts';
+import type { BackendServer } from '../haproxy/tables.ts';
 import type { RunningProxy } from '../haproxy/commands.ts';
-import type { StructureRecords } from '../haproxy/structure.ts';
-import type { ProxyHost, StoredProxy } from './proxy-host.ts';
+import type { ProxySourceRecords } from '../haproxy/structure.ts';
+import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
 import type { ConnectionProbe } from './reachability.ts';
 
 export interface ProxyDependencies {
@@ -47,7 +47,7 @@ export class ProxyState {
   unit: ProxyUnit | null = null;
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
   running: RunningProxy | null = null;
-  unreachable: readonly ProxyServer[] = [];
+  unreachable: readonly BackendServer[] = [];
   readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
   #stored: StoredProxy;
@@ -58,12 +58,12 @@ export class ProxyState {
     this.#stored = stored ?? nothing;
   }
 
-  /** The content of the file. It changes only after a write has succeeded. */
+  /** The state in HAProxy's configuration file. It changes only after a write has succeeded. */
   get stored(): StoredProxy {
     return this.#stored;
   }
 
-  /** Whether the file was ever made from the cluster's routes. */
+  /** Whether HAProxy's file has been generated from the cluster's routes at least once. */
   get hasStructure(): boolean {
     return !isDeepStrictEqual(this.#stored.structure, nothing.structure);
   }
@@ -93,7 +93,7 @@ export class ProxyState {
    * Returns the watched records, `unknown` if they were never read, or `held` during the hold after
    * a restore, when they come from a backup and HAProxy's file is newer.
    */
-  records(): (StructureRecords & { addresses: WatchedSnapshot<Address> }) | 'unknown' | 'held' {
+  records(): (ProxySourceRecords & { addresses: WatchedSnapshot<Address> }) | 'unknown' | 'held' {
     const { agent, addresses, credentials, proxy } = this.#parts.registry;
     try {
       if (agent.snapshot().isOnHold === true && !this.#stored.structure.isPartial) return 'held';

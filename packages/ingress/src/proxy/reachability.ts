@@ -1,10 +1,10 @@
 import { connect } from 'node:net';
 import type { Clock } from '@muster/core';
 import { backendServerName } from '../haproxy/tables.ts';
-import type { ProxyServer } from '../haproxy/tables.ts';
+import type { BackendServer } from '../haproxy/tables.ts';
 
 /** Returns whether a TCP connection can be opened. It never rejects. */
-export type ConnectionProbe = (server: Pick<ProxyServer, 'ip' | 'port'>) => Promise<boolean>;
+export type ConnectionProbe = (server: Pick<BackendServer, 'ip' | 'port'>) => Promise<boolean>;
 
 interface Probe {
   /** When the next attempt is due, in boot-clock ms. Infinity while an attempt is running. */
@@ -44,7 +44,7 @@ export class ReachabilityProber {
   }
 
   /** Starts due probes. Returns the servers that failed their first probe, or two in a row. */
-  look(servers: readonly ProxyServer[]): ProxyServer[] {
+  look(servers: readonly BackendServer[]): BackendServer[] {
     const before = this.#probes;
     const now = this.#clock.monotonic();
     let begun = 0;
@@ -58,7 +58,7 @@ export class ReachabilityProber {
     });
   }
 
-  async #attempt(server: ProxyServer, probe: Probe): Promise<void> {
+  async #attempt(server: BackendServer, probe: Probe): Promise<void> {
     const before = probe.failures;
     probe.dueAt = Infinity;
     probe.failures = (await this.#connect(server)) ? 0 : Math.min(2, before + 1);

@@ -1,5 +1,5 @@
 import { Mutex, withTimeout } from '@muster/core';
-import type { ProxyServer } from '../haproxy/tables.ts';
+import type { BackendServer } from '../haproxy/tables.ts';
 import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
 
 /** How long a new backend server is delayed at most while its port is recorded in etcd. */
@@ -15,7 +15,7 @@ export class ProxyReporter {
   readonly #state: ProxyState;
   readonly #writes = new Mutex();
   /** The servers that the next write has to list. Null if no write is pending. */
-  #due: readonly ProxyServer[] | null = null;
+  #due: readonly BackendServer[] | null = null;
   /** Whether the last write has failed or timed out. */
   isBehind = false;
 
@@ -24,7 +24,7 @@ export class ProxyReporter {
     this.#state = state;
   }
 
-  publish(servers: readonly ProxyServer[]): void {
+  publish(servers: readonly BackendServer[]): void {
     if (this.#due === null) void this.#writes.run(() => this.#write());
     this.#due = servers;
   }
@@ -72,7 +72,7 @@ export class ProxyReporter {
   }
 }
 
-function portsOf(servers: readonly ProxyServer[]): Map<string, number[]> {
+function portsOf(servers: readonly BackendServer[]): Map<string, number[]> {
   const ports = new Map<string, Set<number>>();
   for (const { machine, port } of servers)
     ports.set(machine, (ports.get(machine) ?? new Set<number>()).add(port));

@@ -5,7 +5,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { sha256 } from '@muster/trust';
-import { CertificateKeeper } from '../certificates/certificate-keeper.ts';
+import { CertificateKeeper } from '../certificates/certificate-controller.ts';
 import type { IssuedCertificate, Issuers } from '../certificates/issuers.ts';
 
 export const dayMs = 24 * 3600_000;

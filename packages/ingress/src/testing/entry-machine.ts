@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '@muster/core';
 import { findProxyUser } from '../proxy/haproxy-check.ts';
 import { LocalHaproxy } from '../proxy/local-haproxy.ts';
-import { ProxyKeeper } from '../proxy/proxy-keeper.ts';
+import { ProxyKeeper } from '../proxy/proxy-controller.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { ProxyRecords } from './proxy-records.ts';
 

@@ -2,7 +2,12 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { chunksOf } from '../../../files/src/testing/test-store.ts';
-import { backupDirectory, listBackups, retireBackups, saveBackup } from './backup-files.ts';
+import {
+  backupDirectory,
+  deleteOrArchiveBackups,
+  listBackups,
+  saveBackup,
+} from './backup-files.ts';
 
 let state = '';
 beforeEach(() => void (state = mkdtempSync(join(tmpdir(), 'muster-backups-'))));
@@ -63,19 +68,19 @@ test('files of the operator stay, also after leave', async () => {
   await save('2026-03-01T00:00Z');
   writeFileSync(join(backupDirectory(state), 'mine.backup'), '');
   await saveDays();
-  expect(await retireBackups(state, { mayBeLast: false })).toBeNull();
+  expect(await deleteOrArchiveBackups(state, { mayBeLast: false })).toBeNull();
   expect(names()).toEqual(['mine.backup']);
 });
 
 test('leave removes the backups, unless they may be the last copy of the cluster', async () => {
   await save('2026-03-01T00:00Z');
-  await retireBackups(state, { mayBeLast: false });
+  await deleteOrArchiveBackups(state, { mayBeLast: false });
   expect(existsSync(backupDirectory(state))).toBe(false);
-  expect(await retireBackups(state, { mayBeLast: true })).toBeNull();
+  expect(await deleteOrArchiveBackups(state, { mayBeLast: true })).toBeNull();
 
   const name = await save('2026-03-01T00:00Z');
-  const aside = await retireBackups(state, { mayBeLast: true });
+  const aside = await deleteOrArchiveBackups(state, { mayBeLast: true });
   await saveDays();
-  await retireBackups(state, { mayBeLast: false });
+  await deleteOrArchiveBackups(state, { mayBeLast: false });
   expect(readdirSync(aside ?? '')).toEqual([name]);
 });

@@ -79,7 +79,7 @@ export async function saveBackup(
  * @param mayBeLast - no other machine is known to have the cluster's data, so they are archived
  * @returns the directory of the archived backups, or null if none are left
  */
-export async function retireBackups(
+export async function deleteOrArchiveBackups(
   state: string,
   { mayBeLast }: { readonly mayBeLast: boolean },
 ): Promise<string | null> {
@@ -92,7 +92,7 @@ export async function retireBackups(
     await rmdir(directory).catch(() => undefined);
     return null;
   }
-  // In a subdirectory they stay on their file system, and a later cluster cannot rotate them out.
+  // Move the backups to a subdirectory, where the rotation of a later cluster cannot delete them.
   const aside = await mkdtemp(join(directory, 'old-'));
   for (const { name } of backups) await rename(join(directory, name), join(aside, name));
   return aside;

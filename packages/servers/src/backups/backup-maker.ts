@@ -11,7 +11,7 @@ import type { Clock, Log, Revision } from '@muster/core';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import type { EtcdAdmin, EtcdSnapshot, MemberData, MemberStatus } from '@muster/registry';
 
-export interface BackupParts {
+export interface BackupDependencies {
   readonly admin: Pick<EtcdAdmin, 'store' | 'dataAt'> & {
     readonly maintenance: Pick<EtcdAdmin['maintenance'], 'status'>;
   };
@@ -55,7 +55,7 @@ export async function missingDiskBytes(state: string, databaseBytes: number): Pr
  * Opens this server's etcd member if it is up to date, or else the member with the newest data.
  * @throws {StoreUnavailableError} if no member responds
  */
-export async function openSnapshotSource(parts: BackupParts): Promise<SnapshotSource> {
+export async function openSnapshotSource(parts: BackupDependencies): Promise<SnapshotSource> {
   const { admin, ownEndpoint } = parts;
   const known = parts.knownRevision() ?? 0;
   const failures: unknown[] = [];
@@ -86,7 +86,7 @@ export async function openSnapshotSource(parts: BackupParts): Promise<SnapshotSo
 
 /** Streams a backup without trees. The reader must be fast, as etcd's snapshot stays open. */
 export async function* packBackupWithoutTrees(
-  parts: BackupParts,
+  parts: BackupDependencies,
   origin: SnapshotSource,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
@@ -95,7 +95,10 @@ export async function* packBackupWithoutTrees(
 }
 
 /** Returns the function that streams the response body of `GET /v1/backup`. */
-export function backupSource(parts: BackupParts, trees: BackupTreeSource): BackupSource {
+export function createBackupStreamer(
+  parts: BackupDependencies,
+  trees: BackupTreeSource,
+): BackupSource {
   return async function* (files, signal) {
     const origin = await openSnapshotSource(parts);
     let spool: FileHandle | null = null;
@@ -125,7 +128,7 @@ export function backupSource(parts: BackupParts, trees: BackupTreeSource): Backu
 }
 
 async function manifestOf(
-  parts: BackupParts,
+  parts: BackupDependencies,
   { data, status }: SnapshotSource,
 ): Promise<BackupManifest> {
   return {

@@ -18,10 +18,10 @@ import { put, remove } from '../../../registry/src/store/store.ts';
 import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
-import { backupAccess } from '../create-backups.ts';
+import { backupApiOptions } from '../create-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
-import { backupSource } from './backup-maker.ts';
-import type { BackupParts, BackupTreeSource } from './backup-maker.ts';
+import { createBackupStreamer } from './backup-maker.ts';
+import type { BackupDependencies, BackupTreeSource } from './backup-maker.ts';
 import { HourlyBackups } from './hourly-backups.ts';
 
 const stores = useStores();
@@ -41,7 +41,7 @@ async function write(key: string, value: string | null): Promise<void> {
   await own.close();
 }
 
-function parts(): BackupParts {
+function parts(): BackupDependencies {
   return {
     admin,
     ownEndpoint: etcd.endpoints[0] ?? '',
@@ -72,7 +72,7 @@ function treesFrom(...elsewhere: TestTree[]): BackupTreeSource {
 }
 
 async function save(files: 'all' | 'available' | 'none', trees = treesFrom()) {
-  await writeFile(at('b'), backupSource(parts(), trees)(files, never));
+  await writeFile(at('b'), createBackupStreamer(parts(), trees)(files, never));
   return checkBackup({ path: at('b'), identities: [] });
 }
 
@@ -147,7 +147,7 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
   const accessWith = (own: ExternalEtcd | null) => {
     const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
     const trees = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
-    return backupAccess(
+    return backupApiOptions(
       { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
       { admin, registry: { revision: () => 1 }, files: { trees } },
     );
@@ -159,7 +159,7 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
 describe('hourly backups', () => {
   let isEnabled = true;
   let health: BackupHealth | undefined;
-  const start = (more: Partial<BackupParts> = {}): HourlyBackups =>
+  const start = (more: Partial<BackupDependencies> = {}): HourlyBackups =>
     new HourlyBackups({
       ...parts(),
       ...more,
@@ -258,7 +258,9 @@ describe('with a database that no buffer takes', () => {
   });
 
   test('a client that stalls does not hold up etcd, and one that goes leaves nothing', async () => {
-    const chunks = backupSource(parts(), treesFrom())('none', never)[Symbol.asyncIterator]();
+    const chunks = createBackupStreamer(parts(), treesFrom())('none', never)[
+      Symbol.asyncIterator
+    ]();
     await chunks.next();
     await defragment();
     await chunks.return?.();

@@ -5,9 +5,9 @@ import type { BackupHealth } from '@muster/core/recovery';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
 import { missingDiskBytes, openSnapshotSource, packBackupWithoutTrees } from './backup-maker.ts';
-import type { BackupParts } from './backup-maker.ts';
+import type { BackupDependencies } from './backup-maker.ts';
 
-interface HourlyBackupOptions extends BackupParts {
+interface HourlyBackupOptions extends BackupDependencies {
   readonly isEnabled: () => boolean;
   /** Receives the state of the hourly backups, or undefined if they are disabled. */
   readonly report: (health: BackupHealth | undefined) => void;
@@ -35,7 +35,7 @@ export class HourlyBackups {
     if (!isEnabled()) return report(undefined);
     try {
       this.#dueAt ??= this.#resume(await listBackups(state));
-      // Without a known revision the store may be foreign, and its backups would displace ours.
+      // Skip the backup until the store is verified: a foreign store's backups would displace ours.
       if (clock.monotonic() >= this.#dueAt && knownRevision() !== null) await this.#attempt(signal);
     } catch (error) {
       if (signal.aborted) return;

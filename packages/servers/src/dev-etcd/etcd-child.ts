@@ -77,7 +77,7 @@ export function spawnEtcd(directory: string, log: Log): EtcdChild {
     status: () => child.exitCode,
     lastLines: () => [...lines],
     kill: (signal) => {
-      // Without a pid the signal could go to the process group of musterd.
+      // If the spawn has failed there is no pid, and the signal could hit musterd's process group.
       if (child.pid !== undefined) child.kill(signal);
     },
   };

@@ -6,7 +6,7 @@ import { tlsPaths, urlOf } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
 import { expiryOf } from '@muster/trust';
 import { LocalEtcd } from '../members/local-etcd.ts';
-import type { MeasuredHealth } from './own-health.ts';
+import type { MeasuredHealth } from './local-server-health.ts';
 
 interface OwnServer {
   readonly machine: string;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { createAuthorities, createKey, issueFirstServer } from '@muster/trust';
-import { peerVersion } from './peer-version.ts';
+import { fetchEtcdVersion } from './peer-version.ts';
 
 test("the version is read from a peer port that demands a server's certificate", async () => {
   const [key, now] = [createKey(), Date.now()];
@@ -16,8 +16,8 @@ test("the version is read from a peer port that demands a server's certificate",
   await once(server, 'listening');
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   try {
-    expect(await peerVersion(url, tls, 5000)).toBe('3.5.30');
-    expect(await peerVersion(`${url}/silent`, tls, 100)).toBeNull();
+    expect(await fetchEtcdVersion(url, tls, 5000)).toBe('3.5.30');
+    expect(await fetchEtcdVersion(`${url}/silent`, tls, 100)).toBeNull();
   } finally {
     server.close();
   }

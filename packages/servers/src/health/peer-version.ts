@@ -7,7 +7,7 @@ import { parseRecord } from '@muster/core';
  * @param tls - a server's certificate for etcd
  * @returns null if etcd does not respond
  */
-export async function peerVersion(
+export async function fetchEtcdVersion(
   url: string,
   tls: TlsMaterial,
   limitMs: number,

@@ -11,14 +11,14 @@ interface Admin {
 const ttlSeconds = 30;
 const renewalTimeoutMs = 2000;
 
-/** A size is written again only if it differs from the stored one by both of these amounts. */
+/** A changed size is written to etcd only if it differs by both this share and these bytes. */
 const minChange = { share: 0.1, bytes: 4 << 20 };
 
 /** Keeps `roster/health/<machine>` up to date, with as few writes as possible. */
 export class HealthReporter {
   readonly #admin: Admin;
   #lease: string | null = null;
-  /** False until the record is written on `#lease`. Before that, it is on an older lease. */
+  /** Whether the health record is attached to the current lease, rather than to an older one. */
   #isOnLease = false;
 
   constructor(admin: Admin) {

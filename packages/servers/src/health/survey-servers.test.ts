@@ -4,7 +4,7 @@ import type { AskedMember } from '@muster/registry';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
 import { resetStaleReadiness } from '../members/plan-members.ts';
-import { surveyMembers, surveyServers } from './survey-servers.ts';
+import { surveyExternalEtcd, surveyManagedServers } from './survey-servers.ts';
 import type { ServerSurveySources } from './survey-servers.ts';
 
 let memory: MemoryStore;
@@ -23,7 +23,7 @@ const store = (health: ServerHealth): void =>
 
 /** Each row has the name, whether the member answers, and where the report is from. */
 async function rows(more: Partial<ServerSurveySources> = {}): Promise<string[]> {
-  const { servers } = await surveyServers({ ...sources, ...more });
+  const { servers } = await surveyManagedServers({ ...sources, ...more });
   return servers.map(({ name, member: seen, health, busy = '' }) =>
     `${name} ${seen?.answers} ${health?.version} ${busy}`.trim(),
   );
@@ -46,14 +46,16 @@ beforeEach(async () => {
     direct: {
       reports: async (addresses) =>
         addresses.includes('10.0.0.2') ? [healthOf(2, { version: 'asked' })] : [],
-      peerVersion: async (address) => (address === '10.0.0.1' ? '3.5.30' : null),
+      fetchEtcdVersion: async (address) => (address === '10.0.0.1' ? '3.5.30' : null),
     },
   };
 });
 
 test('servers are joined with their members and reports; an older musterd has no report', async () => {
   expect(await rows()).toEqual(['m1 true own', 'm2 true stored', 'm3 true undefined']);
-  expect((await surveyServers(sources)).servers[2]).toEqual(seenServer(3, {}, { health: null }));
+  expect((await surveyManagedServers(sources)).servers[2]).toEqual(
+    seenServer(3, {}, { health: null }),
+  );
 });
 
 test('under the quota alarm the stored reports may be old, so the machines are asked', async () => {
@@ -101,9 +103,9 @@ test('a dead server without a member does not count as joining under a new leade
 });
 
 test("of an operator's etcd only the members are listed, and no answer is no empty list", async () => {
-  expect((await surveyMembers(sources.admin)).servers[0]).toEqual(
+  expect((await surveyExternalEtcd(sources.admin)).servers[0]).toEqual(
     seenServer(1, {}, { machine: null, name: 'etcd-1', health: null }),
   );
   members = [];
-  await expect(surveyMembers(sources.admin)).rejects.toThrow('no member of etcd answers');
+  await expect(surveyExternalEtcd(sources.admin)).rejects.toThrow('no member of etcd answers');
 });

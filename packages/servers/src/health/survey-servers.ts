@@ -4,11 +4,11 @@ import type { SeenMember, SeenServer, ServerHealth, ServerSurvey } from '@muster
 import type { AskedMember, EtcdAdmin, Roster } from '@muster/registry';
 
 /** Requests that go directly to other servers when etcd cannot be used. They never reject. */
-export interface DirectCalls {
+export interface DirectServerRequests {
   /** Fetches the health from the musterd at each address, and omits those that do not respond. */
   reports(addresses: readonly string[]): Promise<readonly ServerHealth[]>;
   /** Returns the version of a running etcd, even one without a quorum. Null if none is running. */
-  peerVersion(address: string): Promise<string | null>;
+  fetchEtcdVersion(address: string): Promise<string | null>;
 }
 
 export interface ServerSurveySources {
@@ -20,13 +20,13 @@ export interface ServerSurveySources {
   readonly knownVoters: () => readonly string[];
   readonly own: () => ServerHealth | null;
   /** Null on a worker, whose certificate does not permit direct requests to servers. */
-  readonly direct: DirectCalls | null;
+  readonly direct: DirectServerRequests | null;
 }
 
 type Member = Omit<AskedMember, 'id'> & Pick<SeenMember, 'id'>;
 
 /** Lists the members of an etcd that the operator runs. @throws {StoreUnavailableError} */
-export async function surveyMembers({
+export async function surveyExternalEtcd({
   survey,
 }: ServerSurveySources['admin']): Promise<ServerSurvey> {
   const members = await survey.ask();
@@ -43,7 +43,7 @@ export async function surveyMembers({
  * servers that was read, or after a boot the addresses on disk.
  * @throws {StoreUnavailableError} only if etcd denies this machine access
  */
-export async function surveyServers(sources: ServerSurveySources): Promise<ServerSurvey> {
+export async function surveyManagedServers(sources: ServerSurveySources): Promise<ServerSurvey> {
   const { admin, knownVoters, own, direct } = sources;
   const asked = await admin.survey.ask();
   const hasLeader = asked.some((member) => member.hasLeader);
@@ -76,10 +76,13 @@ function unlistedVoter(host: string): Member {
   };
 }
 
-/** Marks members as responding if their peer port does. Without a quorum they serve no clients. */
-function probePeerPorts(members: readonly Member[], direct: DirectCalls): Promise<Member[]> {
+/** Probes the peer port of unresponsive members, because without a quorum etcd serves no client. */
+function probePeerPorts(
+  members: readonly Member[],
+  direct: DirectServerRequests,
+): Promise<Member[]> {
   const ask = async (member: Member): Promise<Member> => {
-    const version = member.answers ? null : await direct.peerVersion(member.host);
+    const version = member.answers ? null : await direct.fetchEtcdVersion(member.host);
     return version === null ? member : { ...member, answers: true, version };
   };
   return Promise.all(members.map(ask));

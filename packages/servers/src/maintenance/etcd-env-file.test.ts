@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { untestedWarning } from '../members/etcd-version.ts';
+import { untestedEtcdWarning } from '../members/etcd-version.ts';
 import { desiredEtcdEnv, EtcdEnvFile } from './etcd-env-file.ts';
 
 const current = desiredEtcdEnv('ETCD_NAME=m1\n', '/s', '3.5.30');
@@ -31,8 +31,8 @@ test.each([
 });
 
 test('only another series of etcd gets a warning', () => {
-  expect(untestedWarning('3.5.16')).toBeNull();
-  expect(untestedWarning('3.6.4')).toContain('3.5.26 or later');
+  expect(untestedEtcdWarning('3.5.16')).toBeNull();
+  expect(untestedEtcdWarning('3.6.4')).toContain('3.5.26 or later');
 });
 
 test('old settings do not come back over a file that another command has written', async () => {

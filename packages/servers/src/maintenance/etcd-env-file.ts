@@ -57,8 +57,7 @@ export class EtcdEnvFile {
   }
 
   /**
-   * Restores the old `etcd.env`, unless something else, such as `set-address`, has changed it
-   * since.
+   * Restores the old `etcd.env`, unless it was changed since, for example by `set-address`.
    * @returns whether the file was restored
    */
   async undo(): Promise<boolean> {

@@ -4,7 +4,7 @@ import { messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { DueMaintenance } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
-import { etcdUpgradeAdvice, minorOf } from '../members/etcd-version.ts';
+import { etcdUpgradeAdvice, minorVersionOf } from '../members/etcd-version.ts';
 import { EtcdEnvFile } from './etcd-env-file.ts';
 
 const minUnusedBytes = 100e6;
@@ -44,8 +44,8 @@ export class LocalEtcdMember {
   async due(status: MemberStatus, isFresh = false): Promise<DueMaintenance | undefined> {
     const { version: running, databaseBytes, usedBytes } = status;
     const installed = await this.#installedVersion(running, isFresh);
-    if (installed !== null && minorOf(installed) !== minorOf(running)) {
-      const problem = `etcd ${running} runs and ${installed} is installed, which the next boot would start; muster changes no series by itself, because there is no way back. Install a 3.${minorOf(running)} again, or restart muster-etcd on one server at a time: ${etcdUpgradeAdvice}`;
+    if (installed !== null && minorVersionOf(installed) !== minorVersionOf(running)) {
+      const problem = `etcd ${running} runs and ${installed} is installed, which the next boot would start; muster changes no series by itself, because there is no way back. Install a 3.${minorVersionOf(running)} again, or restart muster-etcd on one server at a time: ${etcdUpgradeAdvice}`;
       return { work: 'restart', problem };
     }
     if (installed !== null) {

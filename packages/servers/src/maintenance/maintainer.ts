@@ -18,13 +18,13 @@ type MaintainerOptions = Omit<
 };
 
 /** Maintains this server's etcd member. On the leader, it also decides whose turn is next. */
-export class Maintainer {
+export class EtcdMaintainer {
   readonly #options: MaintainerOptions;
   readonly #local: LocalEtcdMember;
   readonly #turns: MaintenanceTurns;
   readonly #full: QuotaAlarmRecovery;
   readonly #loop: ReconcileLoop;
-  /** An operator has allowed pausing the full etcd. Reset when the alarm ends or on a blocker. */
+  /** Whether an operator has allowed etcd to pause for a defragmentation during a quota alarm. */
   #isReliefConfirmed = false;
   #isLeading = false;
 
@@ -54,7 +54,7 @@ export class Maintainer {
     this.#isLeading = isLeading;
   }
 
-  /** Returns what the maintenance of etcd is currently doing, or what blocks it. */
+  /** Returns the running maintenance of etcd, or its blocker. */
   async plan(): Promise<TurnPlan> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.plan();
     const about = { machine: this.#options.machine, work: 'defragment' } as const;

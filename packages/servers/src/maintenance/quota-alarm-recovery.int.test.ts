@@ -59,7 +59,7 @@ test('one server frees it alone if the musterd of a second is stopped, and the t
   cluster = await MaintainedServers.up({ voters: 3, quotaBytes: 8 << 20 });
   await fill(() => '/history');
   await cluster.server(3).stop();
-  cluster.maintain(cluster.server(1), { patienceMs: 500 });
+  cluster.maintain(cluster.server(1), { defragmentTimeoutMs: 500 });
   await untilWritable();
   expect(defragmenters()).toEqual(['m1', 'm1']);
 });
@@ -69,7 +69,7 @@ test('an etcd that is full of data says so, and recovers when some is removed', 
   const { store } = cluster.admin;
   // Larger values can leave so many free pages that a defragmentation makes enough room.
   await fill((i) => `/data/${i}`, 50_000);
-  const maintainer = cluster.maintain(cluster.server(1), { patienceMs: 500 });
+  const maintainer = cluster.maintain(cluster.server(1), { defragmentTimeoutMs: 500 });
   await until('it gives up', async () => JSON.stringify(await maintainer.plan()).includes('80 %'));
   const { gets } = await store.txn({ success: [get(keysUnder('/data/'))] });
   const keys = gets[0]?.keys ?? [];
@@ -124,7 +124,7 @@ test('a defragmentation that has failed keeps its reason, and is soon tried agai
     }
   }
   const admin = { ...cluster.admin, maintenance: new FailingOnce(cluster.admin.store) };
-  const maintainer = cluster.maintain(cluster.server(1), { admin, patienceMs: 2000 });
+  const maintainer = cluster.maintain(cluster.server(1), { admin, defragmentTimeoutMs: 2000 });
   const reasons = new Set<string>();
   await until('it tries again', async () => {
     const plan = await maintainer.plan();

@@ -20,7 +20,7 @@ export interface QuotaRecoveryOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** The longest that a member is expected to take for its defragmentation. */
-  readonly patienceMs: number;
+  readonly defragmentTimeoutMs: number;
 }
 
 type EndpointStatus = MemberStatus & { readonly endpoint: string };
@@ -77,7 +77,7 @@ export class QuotaAlarmRecovery {
   }
 
   async #step(isConfirmed: boolean, signal: AbortSignal): Promise<string | null> {
-    const { admin, endpoint: own, view, clock, patienceMs } = this.#options;
+    const { admin, endpoint: own, view, clock, defragmentTimeoutMs } = this.#options;
     const { revision } = await admin.roster.read();
     if (revision !== this.#compacted) await admin.store.compact(revision);
     this.#compacted = revision;
@@ -96,7 +96,7 @@ export class QuotaAlarmRecovery {
     };
     // A member does not respond while it is defragmented, so wait before treating it as dead.
     const silent = members.filter(({ clientUrl }, i) => clientUrl !== null && statuses[i] === null);
-    const busy = silent.filter(({ id }) => !hasLasted(`${id} is silent`, patienceMs));
+    const busy = silent.filter(({ id }) => !hasLasted(`${id} is silent`, defragmentTimeoutMs));
     if (busy.length > 0) return null;
     const quotaBytes = await this.#options.quotaBytes();
     const next = answers.find((status) => isDatabaseFull({ member: { ...status, quotaBytes } }));
@@ -113,7 +113,7 @@ export class QuotaAlarmRecovery {
     if (next.endpoint !== own) {
       // If the musterd of a voter does not act, the other servers step in, one after the other.
       const rank = answers.findIndex(({ endpoint }) => endpoint === own) + 1;
-      const isOverdue = hasLasted(`${next.id} is next`, rank * patienceMs);
+      const isOverdue = hasLasted(`${next.id} is next`, rank * defragmentTimeoutMs);
       if (next.isLearner && isOverdue)
         return `only its own musterd can defragment the learner at ${next.endpoint}; see "journalctl -u musterd" there`;
       if (next.isLearner || !(isOverdue || isConfirmed)) return null;
@@ -126,17 +126,17 @@ export class QuotaAlarmRecovery {
     newLeader: EndpointStatus | undefined,
     signal: AbortSignal,
   ): Promise<string | null> {
-    const { admin, endpoint: own, local, clock, log, patienceMs } = this.#options;
+    const { admin, endpoint: own, local, clock, log, defragmentTimeoutMs } = this.#options;
     const { id, endpoint, usedBytes, revision } = member;
     const at = clock.monotonic();
     const tried = this.#tried.get(id);
     if (tried?.problem != null) {
-      if (at - tried.at < patienceMs) return tried.problem;
+      if (at - tried.at < defragmentTimeoutMs) return tried.problem;
     } else if (tried !== undefined && usedBytes > 0.95 * tried.usedBytes) {
-      // A full etcd may not count recently freed pages, but a higher revision proves a deletion.
-      // The first attempt after a deletion may have run before its compaction had finished.
+      // The last defragmentation freed little. Retry sooner if keys were deleted since (the
+      // revision is higher), or if that attempt may have run before the compaction had finished.
       const mayHelp = revision > tried.revision || !tried.isRepeated;
-      if (at - tried.at < (mayHelp ? patienceMs : repeatMs))
+      if (at - tried.at < (mayHelp ? defragmentTimeoutMs : repeatMs))
         return `the member at ${endpoint} stays above 80 % of its quota; ${remedy}`;
     }
     if (newLeader !== undefined) await admin.maintenance.resign(endpoint, newLeader.id);

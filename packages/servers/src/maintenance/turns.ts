@@ -44,7 +44,7 @@ export class MaintenanceTurns {
     this.#options = options;
   }
 
-  /** Returns what `give` would do. */
+  /** Returns which server would get the next maintenance turn, or the blocker. Writes nothing. */
   async plan(): Promise<TurnPlan> {
     return planTurn(await this.#observe(), false);
   }

@@ -42,7 +42,7 @@ async function serve(parts: DepartureParts, machine: string, step: Departure): P
       await revokeCertificates({ registry: registry.access }, machine, { origin, why: 'revoked' });
       if (isManaged) await admin.users.remove(etcdUserOf(holder));
     }
-    // End the machine's presence. A later pass then finds it absent, and forgets it.
+    // Delete the presence record. A later pass then finds the machine absent, and forgets it.
     if (machines.has(machine)) return admin.roster.endPresence(machine);
     log.info({ machine }, 'a machine has left the cluster');
   }

@@ -2,24 +2,24 @@ import { runProgram } from '@muster/systemd';
 import { etcdProgram } from '../dev-etcd/etcd-child.ts';
 
 /** The minor version of etcd 3 that muster is tested with, and also the oldest it supports. */
-export const testedMinor = 5;
+export const testedEtcdMinor = 5;
 
 /** Returns the version of the installed etcd, such as 3.5.30, or null if there is none. */
-export async function installedEtcd(program = etcdProgram()): Promise<string | null> {
+export async function installedEtcdVersion(program = etcdProgram()): Promise<string | null> {
   const { status, stdout } = await runProgram([program, '--version'], { timeoutMs: 600_000 });
   return status !== 0 ? null : (/^etcd Version: (3\.\d+\S*)/.exec(stdout.trim())?.[1] ?? null);
 }
 
-export function minorOf(version: string): number {
+export function minorVersionOf(version: string): number {
   return Number(version.split('.')[1]);
 }
 
-/** Up to 3.5.19, etcd does not store a learner's promotion where 3.6 reads it; 3.5.26 does. */
+/** Advice for upgrades. Up to 3.5.19, etcd stores a promotion where 3.6 does not read it. */
 export const etcdUpgradeAdvice =
   'all servers have to run 3.5.26 or later before one runs 3.6, or voters become learners again';
 
 /** Returns a warning if this etcd is of a newer minor version than muster is tested with. */
-export function untestedWarning(version: string | null): string | null {
-  if (version === null || minorOf(version) <= testedMinor) return null;
-  return `muster is tested with etcd 3.${testedMinor}, and this machine has ${version}; ${etcdUpgradeAdvice}`;
+export function untestedEtcdWarning(version: string | null): string | null {
+  if (version === null || minorVersionOf(version) <= testedEtcdMinor) return null;
+  return `muster is tested with etcd 3.${testedEtcdMinor}, and this machine has ${version}; ${etcdUpgradeAdvice}`;
 }

@@ -9,13 +9,13 @@ import {
   urlOf,
   writeFileAtomically,
 } from '@muster/host';
-import { installedEtcd, minorOf } from './etcd-version.ts';
+import { installedEtcdVersion, minorVersionOf } from './etcd-version.ts';
 
 export const etcdService = 'muster-etcd.service';
 
 const defaultQuotaBytes = 2 ** 31;
 
-export interface EtcdSetup {
+export interface EtcdMemberConfig {
   readonly name: string;
   readonly address: string;
   /** If set, an etcd without data creates a new cluster. If not, it joins one or fails to start. */
@@ -85,9 +85,11 @@ export class LocalEtcd {
   }
 
   /** Writes `etcd.env`. Existing data, for example that of `musterd --dev`, is kept. */
-  async configure(setup: EtcdSetup): Promise<void> {
+  async configure(setup: EtcdMemberConfig): Promise<void> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    const variables = Object.entries(etcdVariables(this.#state, setup, await installedEtcd()));
+    const variables = Object.entries(
+      etcdVariables(this.#state, setup, await installedEtcdVersion()),
+    );
     const text = variables.map(([name, value]) => `ETCD_${name}=${value}\n`).join('');
     await writeFileAtomically(this.#environment, text, 0o600);
   }
@@ -96,10 +98,10 @@ export class LocalEtcd {
     await systemctl('start', '--no-block', etcdService);
   }
 
-  /** Stops etcd and moves its files to `aside`, as `moveAside` does. */
+  /** Stops etcd and moves its files to `aside`, as `renameToOld` does. */
   async setAside(): Promise<void> {
     if (existsSync(this.#environment)) await systemctl('stop', etcdService);
-    await moveAside(this.#directory);
+    await renameToOld(this.#directory);
   }
 }
 
@@ -107,7 +109,7 @@ export class LocalEtcd {
  * Renames a file or directory to `PATH.old`, if it exists. An older `PATH.old` becomes
  * `PATH.old.N`, with the first free number, so nothing is deleted. The call is idempotent.
  */
-export async function moveAside(path: string): Promise<void> {
+export async function renameToOld(path: string): Promise<void> {
   if (!existsSync(path)) return;
   const aside = `${path}.old`;
   if (existsSync(aside)) {
@@ -125,7 +127,7 @@ function quotaIn(environment: string): number {
 
 type Variables = Readonly<Record<string, string | number | boolean>>;
 
-function etcdVariables(state: string, setup: EtcdSetup, version: string | null): Variables {
+function etcdVariables(state: string, setup: EtcdMemberConfig, version: string | null): Variables {
   const { name, address, peers, token, quotaBytes = defaultQuotaBytes } = setup;
   const others = peers.map((url, index) => `peer-${index}=${url}`);
   return {
@@ -162,16 +164,16 @@ export function etcdSecuritySettings(state: string, version: string | null): Var
     PEER_TRUSTED_CA_FILE: ca,
     PEER_CERT_FILE: cert,
     PEER_KEY_FILE: key,
-    // The same authority signs the certificates of workers, which lack this name.
+    // Admit only servers as peers. Workers have the same CA, but their certificates lack this name.
     PEER_CERT_ALLOWED_HOSTNAME: 'server.muster.internal',
     // A server with several addresses may connect from one that is not in its certificate.
-    [skipSanCheckVariables[version !== null && minorOf(version) >= 6 ? 'new' : 'old']]: true,
-    // The gateway would pass requests on with the certificate of this server.
+    [skipSanCheckVariables[version !== null && minorVersionOf(version) >= 6 ? 'new' : 'old']]: true,
+    // The gRPC gateway would forward anyone's requests with this server's privileged certificate.
     ENABLE_GRPC_GATEWAY: false,
   };
 }
 
-/** The operator may give these variables other values. */
+/** The defaults that muster adds to `etcd.env`. The operator may override them there. */
 export const etcdDefaultSettings: Variables = {
   // etcd keeps this many writes in memory; its default is ten times as many.
   SNAPSHOT_COUNT: 10_000,

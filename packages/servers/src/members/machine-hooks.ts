@@ -4,11 +4,11 @@ import { ConflictError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
-import { endpointAddresses } from './plan-members.ts';
-import { alreadyServerError, seatServer } from './seat-server.ts';
+import { etcdEndpointAddresses } from './plan-members.ts';
+import { addServerToList, alreadyServerError } from './add-server.ts';
 
 /** Returns the hooks that update etcd when a machine joins or its certificates are revoked. */
-export function machineHooks(
+export function createJoinAndRevokeHooks(
   { prefix, etcd, machine: self }: Membership,
   { roster, users }: EtcdAdmin,
   units: UnitRegistry,
@@ -22,10 +22,10 @@ export function machineHooks(
       }
       const { clusterId, machines } = (await units.cluster()).snapshot();
       const { boundTo, serverProblem, actedOn } = details;
-      if (typeof boundTo === 'string' && boundTo !== clusterId) throw otherClusterError();
+      if (typeof boundTo === 'string' && boundTo !== clusterId) throw foreignUnitsError();
       const before = await roster.read();
       if (typeof actedOn === 'number' && actedOn > before.revision)
-        throw new ConflictError(newerDataProblem('the server of this token'));
+        throw new ConflictError(staleServerDataMessage('the server of this token'));
       if (before.departures.get(id) === 'remove') {
         throw new HttpError(503, 'busy', 'this machine is still being taken out of the cluster');
       }
@@ -41,16 +41,18 @@ export function machineHooks(
         if (typeof serverProblem === 'string') throw new ConflictError(serverProblem);
         const isPresent = (machine: string): boolean => machines.get(machine)?.awaySince === null;
         const joining = { machine: id, hostname, address };
-        servers = await roster.changeServers((now) => seatServer(now.servers, joining, isPresent));
+        servers = await roster.changeServers((now) =>
+          addServerToList(now.servers, joining, isPresent),
+        );
         await users.addServer(etcdUser);
       } else {
         const server = servers.find(({ machine }) => machine === id);
         if (server !== undefined) throw alreadyServerError(server);
-        // A join as a server that was cut short may have left a user of this name with all rights.
+        // An interrupted join as a server may have left an etcd user of this name with full rights.
         await users.remove(etcdUser);
         await users.addWorker(etcdUser, id);
       }
-      return { clusterId, prefix, etcd, servers: endpointAddresses(servers) };
+      return { clusterId, prefix, etcd, servers: etcdEndpointAddresses(servers) };
     },
     revoke: async ({ id, role, etcdUser }, why) => {
       if (etcd !== null) return;
@@ -62,13 +64,13 @@ export function machineHooks(
   };
 }
 
-export function otherClusterError(): ConflictError {
+export function foreignUnitsError(): ConflictError {
   return new ConflictError(
     'units of another cluster run on this machine; "musterctl leave --force" stops them',
   );
 }
 
-/** The error for joining a server with older data, which would make `MUSTER_EPOCH` decrease. */
-export function newerDataProblem(server: string): string {
+/** The error text for a join to a server with older data, which would lower `MUSTER_EPOCH`. */
+export function staleServerDataMessage(server: string): string {
   return `this machine has worked with newer data than ${server} has; run "musterctl join" on that server instead, or "musterctl recover --force" there if its data is to win`;
 }

@@ -8,7 +8,7 @@ import {
   readStalledPeerStreams,
   untilNoWriteIsBlocked,
 } from './stalled-streams.ts';
-import { memberOf, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import { findEtcdMember, planMemberChange, resetStaleReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
 export interface MemberReconcilerOptions {
@@ -75,9 +75,8 @@ export class EtcdMemberReconciler {
   }
 
   /**
-   * Waits until removing a dead member cannot stall etcd. Only the connections of etcd's leader
-   * fill up, and this machine sees only those of its own member, so it makes that member the
-   * leader.
+   * Waits until removing a dead member cannot stall etcd. Only the leader's connections fill up,
+   * and this machine can see only those of its own member, so it first moves the leadership here.
    */
   async #untilRemovalCannotBlock(
     seen: readonly ObservedMember[],
@@ -85,7 +84,7 @@ export class EtcdMemberReconciler {
   ): Promise<void> {
     if ((await readStalledPeerStreams()).size === 0) return;
     const { admin, membership, clock, log } = this.#options;
-    const own = memberOf({ address: membership.address ?? '' }, seen);
+    const own = findEtcdMember({ address: membership.address ?? '' }, seen);
     if (own?.clientUrl == null || !own.answers) return;
     const status = await admin.maintenance.status(own.clientUrl);
     const voters = seen.filter((each) => !each.isLearner && each.answers && each.goesDown !== true);
@@ -123,7 +122,7 @@ export class EtcdMemberReconciler {
         const since = this.#firstSeen.get(member.id) ?? now;
         this.#firstSeen.set(member.id, since);
         const isOverdue = member.clientUrl === null && now - since > startTimeoutMs;
-        const goesDown = goingDown.some((server) => memberOf(server, [member]) !== undefined);
+        const goesDown = goingDown.some((server) => findEtcdMember(server, [member]) !== undefined);
         return { ...member, isOverdue, goesDown, answers: await members.answers(member) };
       }),
     );

@@ -2,7 +2,7 @@ import type { Log } from '@muster/core';
 import { isOwnAddress } from '@muster/host';
 import type { EtcdAdmin, Roster } from '@muster/registry';
 import type { LocalEtcd } from './local-etcd.ts';
-import { memberOf } from './plan-members.ts';
+import { findEtcdMember } from './plan-members.ts';
 
 interface OwnMemberParts {
   readonly admin: EtcdAdmin;
@@ -26,7 +26,7 @@ export async function reconcileOwnEtcdMember(
   // Do nothing on a cloned machine, which would report its missing data as the original's loss.
   if (!(await isOwnAddress(own.address))) return false;
   const members = await admin.members.list();
-  const member = memberOf(own, members);
+  const member = findEtcdMember(own, members);
   const token = await etcd.token();
   if (member?.clientUrl === null) {
     if (token !== member.id) {
@@ -48,7 +48,7 @@ export async function reconcileOwnEtcdMember(
   // A member that has run before must not start again without its data, or it could vote twice.
   const lostMember = member !== undefined && (token === null || !etcd.hasData()) ? member.id : null;
   if (!own.isReady || own.lostMember !== lostMember) {
-    // Move this server to the end of the list, so that it blocks no other if its etcd cannot start.
+    // Report this server as ready. It goes last, so it blocks no other if its etcd cannot start.
     const others = roster.servers.filter((server) => server !== own);
     await admin.roster.writeServers(roster, [...others, { ...own, isReady: true, lostMember }]);
     return false;

@@ -1,6 +1,6 @@
 import type { Server } from '@muster/registry';
 import { urlOf } from '../../../host/src/config/membership.ts';
-import { endpointAddresses, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import { etcdEndpointAddresses, planMemberChange, resetStaleReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
 /**
@@ -43,7 +43,7 @@ function changesFor(words: string): string {
       servers = step.servers;
       continue;
     }
-    const endpoints = endpointAddresses(servers).map((address) => address.at(-1));
+    const endpoints = etcdEndpointAddresses(servers).map((address) => address.at(-1));
     if (!('peerUrl' in step))
       return [...changes, `${step.type} with ${endpoints.join('')}`].join(', ');
     const { peerUrl } = step;

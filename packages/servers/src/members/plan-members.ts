@@ -15,10 +15,10 @@ type MemberStep =
   | { readonly type: 'publish'; readonly servers: readonly Server[] }
   | { readonly type: 'add'; readonly peerUrl: string }
   | { readonly type: 'promote' | 'remove'; readonly id: string; readonly peerUrl: string }
-  /** `wait`: something is left to do, but a member has to start or answer first. */
+  /** `rest` means that all is done, and `wait` that a member has to start or respond first. */
   | { readonly type: 'wait' | 'rest' };
 
-export function memberOf<Member extends RaftMember>(
+export function findEtcdMember<Member extends RaftMember>(
   { address }: Pick<Server, 'address'>,
   members: readonly Member[],
 ): Member | undefined {
@@ -51,7 +51,9 @@ export function planMemberChange(
   if (harmless !== undefined) return change('remove', harmless);
 
   const [leaver] = unwanted;
-  const waiting = servers.find((each) => each.isReady && memberOf(each, members) === undefined);
+  const waiting = servers.find(
+    (each) => each.isReady && findEtcdMember(each, members) === undefined,
+  );
   const staying = voters.length - unwanted.length;
   const needsVoter = staying % 2 === 0 || (waiting !== undefined && staying < maxVoters);
   let step: MemberStep = { type: leaver === undefined ? 'rest' : 'wait' };
@@ -64,10 +66,9 @@ export function planMemberChange(
 }
 
 /**
- * Clears `isReady` of servers without an etcd member, so that they have to confirm it again. A
- * leader begins with this, because data that was restored by hand may list servers as ready that
- * are off or distrust it. A learner for such a server would never start, and would block the
- * others.
+ * Clears `isReady` of servers without an etcd member, so that they have to confirm it again. A new
+ * leader does this first, because data that was restored by hand may list servers that are off or
+ * distrust it. A learner for such a server would never start, and would block the others.
  * @returns the same array if nothing changes
  */
 export function resetStaleReadiness(
@@ -75,7 +76,7 @@ export function resetStaleReadiness(
   members: readonly RaftMember[],
 ): readonly Server[] {
   const waits = (server: Server): boolean =>
-    server.isReady && memberOf(server, members) === undefined;
+    server.isReady && findEtcdMember(server, members) === undefined;
   if (!servers.some(waits)) return servers;
   return servers.map((server) =>
     waits(server) ? { ...server, isReady: false, wasReady: true } : server,
@@ -88,7 +89,7 @@ function isReliable({ answers, goesDown = false }: ObservedMember): boolean {
 
 /** Whether the member has to be removed. A voter is removed only on request. */
 function isUnwanted(member: ObservedMember, { servers, departures }: DesiredMembers): boolean {
-  const server = servers.find((each) => memberOf(each, [member]) !== undefined);
+  const server = servers.find((each) => findEtcdMember(each, [member]) !== undefined);
   if (server === undefined) return member.isLearner;
   const isAsked = departures.get(server.machine) === 'remove' || server.lostMember === member.id;
   return isAsked || (member.isLearner && member.isOverdue);
@@ -100,7 +101,7 @@ function currentServers(roster: DesiredMembers, members: readonly ObservedMember
   const staying = voters.filter((member) => !isUnwanted(member, roster));
   const endpoints = staying.length > 0 ? staying : voters;
   return roster.servers.flatMap((server) => {
-    const member = memberOf(server, members);
+    const member = findEtcdMember(server, members);
     if (member === undefined && roster.departures.get(server.machine) === 'remove') return [];
     return {
       ...server,
@@ -112,6 +113,6 @@ function currentServers(roster: DesiredMembers, members: readonly ObservedMember
 }
 
 /** Returns the addresses of the servers that machines connect to. */
-export function endpointAddresses(servers: readonly Server[]): string[] {
+export function etcdEndpointAddresses(servers: readonly Server[]): string[] {
   return servers.filter(({ isEndpoint }) => isEndpoint).map(({ address }) => address);
 }

@@ -10,7 +10,7 @@ import { tlsPaths } from '../../../host/src/config/membership.ts';
 import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
 import { readApiTls } from '../../../host/src/config/tls-files.ts';
 import { ownKey, saveCertificates } from './own-certificates.ts';
-import { renewIfDue } from './renew-certificates.ts';
+import { renewCertificatesIfDue } from './renew-certificates.ts';
 
 const dayMs = 24 * 3_600_000;
 const id = 'b'.repeat(32);
@@ -50,7 +50,7 @@ async function enrol(as: MachineRole, aheadMs: number, { isForeign = false } = {
 function renew(aheadMs = 0, etcd: ExternalEtcd | null = null): Promise<boolean> {
   const servers = etcd === null ? ['https://127.0.0.1:1', cluster.first.url] : [];
   const { access } = cluster.registry;
-  return renewIfDue({
+  return renewCertificatesIfDue({
     state,
     membership: { role, etcd },
     servers,

@@ -25,7 +25,7 @@ type Use = 'etcd' | 'api';
  * Renews this machine's certificates if they expire within half a year or are not valid yet.
  * @returns whether there are new certificates
  */
-export async function renewIfDue(renewal: Renewal): Promise<boolean> {
+export async function renewCertificatesIfDue(renewal: Renewal): Promise<boolean> {
   const { state, membership, now } = renewal;
   const due: Use[] = [];
   let isEarly = false;
@@ -63,8 +63,8 @@ async function askServers({ state, servers, now }: Renewal, due: readonly Use[])
 }
 
 /**
- * Re-signs a server's certificates so that they are valid from now on. This needs no other machine,
- * because all servers may be locked out. The expiry stays, so a wrong current clock does no harm.
+ * Re-signs a server's certificates locally so that they are valid from now on. It asks no other
+ * machine, because all servers may be locked out. The expiry stays, in case the clock is wrong.
  * @returns false if the CA's key is not available here, or if the CA is not valid yet either
  */
 async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolean> {
@@ -82,7 +82,7 @@ async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolea
 
 async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<Authority | null> {
   const { state, membership, access } = renewal;
-  // An etcd that the operator runs does not depend on muster's certificates.
+  // An external etcd does not use muster's certificates, so the CA can still be read from it.
   if (membership.etcd !== null) return (await access.authorities())?.[use] ?? null;
   const etcd = new LocalEtcd(state);
   return etcd.hasData() ? findAuthority(etcd.database, ca) : null;

@@ -25,7 +25,7 @@ export function storeIdentityAfterRestore(
   const same = before?.clusterId === clusterId ? before : null;
   return {
     clusterId,
-    // `firstRevision` itself may not be written yet.
+    // Record one less, because the restored etcd may not have reached `firstRevision` yet.
     revision: firstRevision - 1,
     acceptedAt: firstRevision,
     restore: { id, firstRevision },

@@ -5,16 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { createAuthorities } from '@muster/trust';
-import { askMachine, sendNotice } from './ask-machines.ts';
+import { fetchStoreReport, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 const calls = {
-  askMachine: (options: MachineCallOptions) => askMachine('127.0.0.1', options),
-  sendNotice: (options: MachineCallOptions) =>
-    sendNotice('127.0.0.1', { text: '', signature: '' }, options),
+  fetchStoreReport: (options: MachineCallOptions) => fetchStoreReport('127.0.0.1', options),
+  sendRestoreNotice: (options: MachineCallOptions) =>
+    sendRestoreNotice('127.0.0.1', { text: '', signature: '' }, options),
 };
 
 test.each(Object.entries(calls))(

@@ -11,7 +11,7 @@ import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/reco
 import { readHealth } from '@muster/registry';
 import { anyMachineName, serverUrl } from '@muster/trust';
 import type { VerifiedNotice } from './notice-files.ts';
-import { verifyNotice } from './signed-notice.ts';
+import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** The responding machine, according to its certificate, which may have been revoked. */
 interface Callee {
@@ -41,31 +41,23 @@ export const maxConcurrentCalls = 128;
  * Asks machines for the state of the etcd store that they use. Never rejects.
  * @returns the report by address, or null if a machine does not respond or its musterd is too old
  */
-export async function askMachines(
+export async function fetchStoreReports(
   options: MachineCallOptions & { readonly addresses: readonly string[] },
 ): Promise<ReadonlyMap<string, MachineStoreReport | null>> {
   const answers = new Map<string, MachineStoreReport | null>();
   for (const address of options.addresses) answers.set(address, null);
-  await forEachAddress([...answers.keys()], async (address) => {
-    const answer = await askMachine(address, options);
+  await forEachLimited([...answers.keys()], maxConcurrentCalls, async (address) => {
+    const answer = await fetchStoreReport(address, options);
     if (answer !== 'older') answers.set(address, answer);
   });
   return answers;
-}
-
-/** Calls `call` for each address in order, at most `maxConcurrentCalls` at a time. */
-export function forEachAddress(
-  addresses: readonly string[],
-  call: (address: string) => Promise<void>,
-): Promise<void> {
-  return forEachLimited(addresses, maxConcurrentCalls, call);
 }
 
 /**
  * Asks one machine for the state of its store. Returns null if it does not respond, and `older` if
  * its musterd lacks the endpoint, or times out after the handshake because it waits for etcd.
  */
-export async function askMachine(
+export async function fetchStoreReport(
   address: string,
   options: MachineCallOptions,
 ): Promise<MachineStoreReport | 'older' | null> {
@@ -87,7 +79,7 @@ export async function askMachine(
 }
 
 /** Sends a restore notice. Returns null if the machine does not respond or rejects the request. */
-export async function sendNotice(
+export async function sendRestoreNotice(
   address: string,
   notice: SignedNotice,
   options: MachineCallOptions,
@@ -133,7 +125,7 @@ function readReport(f: Fields, callee: Callee, ca: string): MachineStoreReport {
   const part = <T>(name: string, read: (fields: Fields) => T): T | null =>
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));
-  const notice = signed && verifyNotice(signed, ca);
+  const notice = signed && verifyRestoreNotice(signed, ca);
   const machines = f
     .objects('machines')
     .map((m) => ({ id: m.text('id'), address: m.text('address') }));

@@ -7,7 +7,7 @@ import { readMembership, writeMembership } from '@muster/host';
 import type { Membership, StoreIdentityFile } from '@muster/host';
 import { actedOnOf } from '@muster/registry';
 import { storeIdentityAfterRestore } from './accept-restored-store.ts';
-import { ownNoticeFile, stepDownFile, steppedDownProblem } from './notice-files.ts';
+import { restoreNoticeFile, stepDownMarkerFile, steppedDownMessage } from './notice-files.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 
 interface FollowOptions {
@@ -23,8 +23,11 @@ interface FollowOptions {
   readonly onStepDown: () => void;
 }
 
-/** Applies restore notices one at a time: it follows the restored store, steps down or updates. */
-export class NoticeFollower {
+/**
+ * Applies restore notices one at a time. A notice can switch this machine to the restored store,
+ * stop a server that the restore has left out (it "steps down"), or update the list of servers.
+ */
+export class RestoreNoticeHandler {
   readonly #options: FollowOptions;
   readonly #mutex = new Mutex();
   #isLoaded = false;
@@ -39,14 +42,17 @@ export class NoticeFollower {
 
   /** The message of a server that has stepped down. Null otherwise, and until `facts` has run. */
   get refusal(): string | null {
-    return this.#steppedDownFor && steppedDownProblem(this.#steppedDownFor);
+    return this.#steppedDownFor && steppedDownMessage(this.#steppedDownFor);
   }
 
   /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
   async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: VerifiedNotice | null }> {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
-      const [own, mark] = [await ownNoticeFile(state).load(), await stepDownFile(state).load()];
+      const [own, mark] = [
+        await restoreNoticeFile(state).load(),
+        await stepDownMarkerFile(state).load(),
+      ];
       // A concurrent call may have loaded the files first, and a newer notice may have come since.
       this.#own ??= own;
       this.#steppedDownFor ??= mark;
@@ -63,7 +69,7 @@ export class NoticeFollower {
       restore,
       revision: known === null ? 0 : actedOnOf(known),
       notice: this.#steppedDownFor ?? (isCurrent ? own : null),
-      // A stored notice about another store means that an operator has switched stores since.
+      // If the saved notice is about another store, an operator has made this machine leave that.
       left: isCurrent ? null : (own?.restore ?? null),
     };
   }
@@ -101,15 +107,15 @@ export class NoticeFollower {
       'the cluster was restored: musterd restarts to follow it, and units keep running',
     );
     this.#own = notice;
-    await ownNoticeFile(state).save(notice).finally(restart);
+    await restoreNoticeFile(state).save(notice).finally(restart);
   }
 
-  /** Steps down even if the disk is full, although it then lasts only until musterd exits. */
+  /** Takes this server out of service. If the marker cannot be saved, a restart ends that. */
   async #stepDown(notice: VerifiedNotice): Promise<void> {
     const { state, onStepDown } = this.#options;
     const before = this.#steppedDownFor;
     this.#steppedDownFor = notice;
-    await stepDownFile(state)
+    await stepDownMarkerFile(state)
       .save(notice)
       .finally(() => before === null && onStepDown());
   }
@@ -123,7 +129,7 @@ export class NoticeFollower {
     if (this.#steppedDownFor !== null) return isNews ? this.#stepDown(notice) : undefined;
     if (store !== 'works') await this.#options.useServers(notice.servers);
     if (!isNews) return;
-    await ownNoticeFile(this.#options.state).save(notice);
+    await restoreNoticeFile(this.#options.state).save(notice);
     this.#own = notice;
   }
 }

@@ -14,7 +14,7 @@ export interface MachineAddress {
  * Returns the last known address of each machine with a valid certificate, servers first.
  * @param present - the presence records, which are the only source of a worker's address
  */
-export function addressesOf(
+export function lastKnownAddresses(
   holders: Iterable<Holder>,
   present: Iterable<Pick<Machine, 'id' | 'apiUrl'>> = [],
   before: readonly MachineAddress[] = [],
@@ -34,7 +34,7 @@ export function addressesOf(
 }
 
 /** The file `machines.json`, which lists the machines that a server polls when etcd is down. */
-export class KnownMachines {
+export class MachineAddressFile {
   readonly #file: StateFile<{ readonly machines: readonly MachineAddress[] }>;
   #machines: readonly MachineAddress[] | null = null;
 

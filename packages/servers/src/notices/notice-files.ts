@@ -2,7 +2,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Notice, SignedNotice } from '@muster/core/recovery';
 import { isRecord, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
-import { verifyNotice } from './signed-notice.ts';
+import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */
 export type VerifiedNotice = Notice & { readonly signed: SignedNotice };
@@ -36,7 +36,7 @@ class NoticeFile {
 }
 
 /** The file with the newest notice about the trusted store, which this machine passes on. */
-export function ownNoticeFile(state: string): NoticeFile {
+export function restoreNoticeFile(state: string): NoticeFile {
   return new NoticeFile(state, 'notice.json');
 }
 
@@ -48,11 +48,11 @@ export function ownNoticeFile(state: string): NoticeFile {
  * data. `join` has to call `acceptRestoredStore` too, or the server steps down again. If the server
  * returns to its own store instead, `join` only removes the file.
  */
-export function stepDownFile(state: string): NoticeFile {
+export function stepDownMarkerFile(state: string): NoticeFile {
   return new NoticeFile(state, 'etcd/stepped-down.json');
 }
 
-export function steppedDownProblem({ servers: [address = 'ADDRESS'] }: Notice): string {
+export function steppedDownMessage({ servers: [address = 'ADDRESS'] }: Notice): string {
   return `the cluster was restored without this server, so its etcd is stopped; run "musterctl join ${address}" here`;
 }
 
@@ -61,7 +61,7 @@ export async function verifyNoticeWithLocalCa(
   state: string,
   signed: SignedNotice,
 ): Promise<VerifiedNotice | null> {
-  const notice = verifyNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
+  const notice = verifyRestoreNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
   return notice && { ...notice, signed };
 }
 

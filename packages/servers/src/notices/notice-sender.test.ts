@@ -3,8 +3,8 @@ import type { NoticeOutcome } from '@muster/core/recovery';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { answerOf, noticeNumber } from '../testing/machine-answers.ts';
 import type { MachineStoreReport } from './ask-machines.ts';
-import { addressesOf } from './known-machines.ts';
-import { NoticeSender } from './notice-sender.ts';
+import { lastKnownAddresses } from './known-machines.ts';
+import { RestoreNoticeSender } from './notice-sender.ts';
 
 const notice = noticeNumber(1);
 const holderOf = (name: string, changes: Partial<Holder> = {}): Holder => ({
@@ -24,13 +24,13 @@ const revoked = { revoked: { by: 'test' } };
 const holders = new Map([holderOf('w'), holderOf('out', revoked)].map((h) => [h.name, h]));
 
 let clock: VirtualClock;
-let sender: NoticeSender;
+let sender: RestoreNoticeSender;
 let answers: Map<string, MachineStoreReport | 'older'>;
 let outcome: NoticeOutcome;
 
 beforeEach(() => {
   clock = new VirtualClock();
-  sender = new NoticeSender(clock);
+  sender = new RestoreNoticeSender(clock);
   answers = new Map();
   outcome = 'follow';
 });
@@ -137,7 +137,9 @@ test('an absent worker keeps its last address, and a revoked one has none', () =
   const server = holderOf('z', { role: 'server', address: '10.0.0.1' });
   const all = [holderOf('absent'), holderOf('moved'), holderOf('out', revoked), server];
   const before = all.map(({ name: id }) => ({ id, address: '10.0.0.7' }));
-  expect(addressesOf(all, [{ id: 'moved', apiUrl: 'https://[fd00::2]:7450' }], before)).toEqual([
+  expect(
+    lastKnownAddresses(all, [{ id: 'moved', apiUrl: 'https://[fd00::2]:7450' }], before),
+  ).toEqual([
     { id: 'z', address: '10.0.0.1' },
     { id: 'absent', address: '10.0.0.7' },
     { id: 'moved', address: 'fd00::2' },

@@ -1,8 +1,8 @@
 import type { Clock, Holder } from '@muster/core';
-import { isRevoked } from '@muster/core';
+import { forEachLimited, isRevoked } from '@muster/core';
 import { isSameStore } from '@muster/core/recovery';
 import type { Notice, NoticeOutcome, Stray } from '@muster/core/recovery';
-import { forEachAddress, maxConcurrentCalls } from './ask-machines.ts';
+import { maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineStoreReport } from './ask-machines.ts';
 import { isEquivalentNotice } from './follow-notices.ts';
 import type { VerifiedNotice } from './notice-files.ts';
@@ -31,7 +31,7 @@ interface Target {
 }
 
 const settledMs = 300_000;
-/** A finding outlasts one failed poll, because `accept` would otherwise succeed meanwhile. */
+/** How long a stray is remembered. It outlasts a failed poll, so that `accept` stays blocked. */
 const strayTtlMs = 25_000;
 /** How long an address that other machines have reported is polled after its last sign of life. */
 const hintTtlMs = 3_600_000;
@@ -42,10 +42,10 @@ const maxStrays = 20;
  * Sends the restore notice to absent machines, and finds strays: machines that cannot follow it. A
  * stray is always detected from the machine's own response, so a replayed notice creates none.
  */
-export class NoticeSender {
+export class RestoreNoticeSender {
   readonly #clock: Clock;
   readonly #targets = new Map<string, Target>();
-  /** When each hinted address last responded or was last reported by another machine. */
+  /** Maps addresses learned from other machines to when they last responded or were reported. */
   readonly #hints = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -80,7 +80,7 @@ export class NoticeSender {
   /** @returns whether the next round should come soon */
   async run(round: Round, calls: NoticeCalls): Promise<boolean> {
     let isUrgent = false;
-    await forEachAddress(this.#due(round), async (address) => {
+    await forEachLimited(this.#due(round), maxConcurrentCalls, async (address) => {
       const answer = await calls.ask(address);
       const now = this.#clock.monotonic();
       const before = this.#targets.get(address)?.stray ?? null;
@@ -131,7 +131,7 @@ function strayReason(
   const isOut = isRevoked(holder, answer.generation);
   // Ignore a revoked worker. A revoked server still matters, because it may run units.
   if (isOut && answer.role === 'worker') return null;
-  // A machine hides its servers only from a revoked caller, so it must be using another store.
+  // An empty report means that the machine considers us revoked, so it must use another store.
   if (answer.cluster === null && answer.servers.length === 0) return 'two-clusters';
   if (answer.cluster !== notice.cluster) return null;
   if (!isSameStore(answer.restore, notice.restore)) {

@@ -11,8 +11,8 @@ import { until } from '../../../registry/src/testing/fixture.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
 import { clusterId, LoopbackMembers } from '../testing/loopback-members.ts';
 import type { Member } from '../testing/loopback-members.ts';
-import { sendNotice } from './ask-machines.ts';
-import { signNotice } from './signed-notice.ts';
+import { sendRestoreNotice } from './ask-machines.ts';
+import { signRestoreNotice } from './signed-notice.ts';
 
 jest.setTimeout(180_000);
 
@@ -106,8 +106,10 @@ test('a worker follows a restore, and the old only server steps down when it boo
   });
   await fresh.daemon.stop();
   expect(await members.ask(worker, old)).toMatchObject({ cluster: null, servers: [], notice: {} });
-  const signed = signNotice(noticeOf({ restore: null }), members.authorities.api.key);
-  expect(await sendNotice(worker.address, signed, { tls: old.tls, limitMs: 5000 })).toBeNull();
+  const signed = signRestoreNotice(noticeOf({ restore: null }), members.authorities.api.key);
+  expect(
+    await sendRestoreNotice(worker.address, signed, { tls: old.tls, limitMs: 5000 }),
+  ).toBeNull();
 
   const remedy = `musterctl join ${fresh.address}`;
   await members.startEtcd(old);
@@ -149,7 +151,7 @@ test('only a right signature and a server make a machine follow, with --force ev
   const send = (caller: Member, key: string): Promise<string> => {
     const tls = { ...caller.tls, servername: anyMachineName };
     const client = createApiClient({ endpoint: serverUrl(worker.address), tls });
-    return client.sendNotice(signNotice(noticeOf(), key), new AbortController().signal);
+    return client.sendNotice(signRestoreNotice(noticeOf(), key), new AbortController().signal);
   };
   await expect(send(fresh, createKey())).rejects.toThrow('not signed by the CA');
   await expect(send(fresh, fresh.tls.key)).rejects.toThrow('not signed by the CA');

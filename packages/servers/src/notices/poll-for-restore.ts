@@ -3,7 +3,7 @@ import { parseRecord } from '@muster/core';
 import { isSameStore } from '@muster/core/recovery';
 import type { RestoreMark } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
-import { askMachine, maxConcurrentCalls } from './ask-machines.ts';
+import { fetchStoreReport, maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineCallOptions, MachineStoreReport } from './ask-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { longOutageMs } from './store-watch.ts';
@@ -11,8 +11,7 @@ import { longOutageMs } from './store-watch.ts';
 const limitMs = 2000;
 
 /**
- * Asks machines for at most 2 s whether the cluster was restored without this server. Never
- * rejects.
+ * Asks machines for up to 2 s whether the cluster was restored without this server. Never rejects.
  * @param addresses - only the first `maxConcurrentCalls` are asked
  * @param own - the restore that created this server's store
  * @returns the notice of such a restore, which the server has to treat as if its store were lost
@@ -25,7 +24,7 @@ export async function pollForRestoreNotice(
   const enough = new AbortController();
   const answers: MachineStoreReport[] = [];
   const ask = async (address: string): Promise<void> => {
-    const answer = await askMachine(address, { ...options, limitMs, signal: enough.signal });
+    const answer = await fetchStoreReport(address, { ...options, limitMs, signal: enough.signal });
     if (answer === null || answer === 'older') return;
     answers.push(answer);
     if (servesStore(answer, own)) enough.abort();
@@ -87,7 +86,7 @@ export class LastStoreContactFile {
     return last?.bootId === this.#bootId && Math.abs(now - last.at) < longOutageMs;
   }
 
-  /** Never rejects. Without the file, the next musterd merely polls the machines again. */
+  /** Saves the time, and ignores errors: without the file, the next musterd merely polls again. */
   save(now: number): Promise<void> {
     return this.#file.save({ bootId: this.#bootId, at: now }).catch(() => undefined);
   }

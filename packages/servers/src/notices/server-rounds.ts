@@ -4,13 +4,13 @@ import type { Notice, Restore, Stray } from '@muster/core/recovery';
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import { endpointAddresses } from '../members/plan-members.ts';
-import { askMachine, sendNotice } from './ask-machines.ts';
-import { addressesOf } from './known-machines.ts';
-import type { KnownMachines, MachineAddress } from './known-machines.ts';
+import { etcdEndpointAddresses } from '../members/plan-members.ts';
+import { fetchStoreReport, sendRestoreNotice } from './ask-machines.ts';
+import { lastKnownAddresses } from './known-machines.ts';
+import type { MachineAddress, MachineAddressFile } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
-import type { NoticeSender } from './notice-sender.ts';
-import { signNotice } from './signed-notice.ts';
+import type { RestoreNoticeSender } from './notice-sender.ts';
+import { signRestoreNotice } from './signed-notice.ts';
 
 interface RoundOptions {
   readonly state: string;
@@ -18,15 +18,15 @@ interface RoundOptions {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
   readonly clock: Clock;
-  readonly machines: KnownMachines;
-  readonly sender: NoticeSender;
+  readonly machines: MachineAddressFile;
+  readonly sender: RestoreNoticeSender;
   readonly isLeading: () => boolean;
   /** Stores the notice on this server, so that it can pass it on to other machines. */
   readonly keep: (notice: VerifiedNotice) => Promise<unknown>;
   readonly report: (strays: readonly Stray[]) => void;
 }
 
-/** An older musterd without etcd needs 3 s to refuse a call. */
+/** The request timeout. It exceeds the 3 s that an older musterd without etcd needs to refuse. */
 const callTimeoutMs = 4000;
 /** How often a follower reads the presence records to learn the workers' current addresses. */
 const readMachinesEveryMs = 300_000;
@@ -50,7 +50,7 @@ export class NoticeRoundRunner {
     const old = oldMachines(restore, view);
     const before = [...old, ...(await machines.load())];
     const present = await this.#present(isLeading, this.#awaitsAddress(view, before));
-    const known = addressesOf(view.holders().values(), present, before);
+    const known = lastKnownAddresses(view.holders().values(), present, before);
     const isJoining = this.#awaitsAddress(view, known);
     // A full disk must not block the notices. The next round tries to save the addresses again.
     await machines.save(known).catch(() => undefined);
@@ -59,7 +59,7 @@ export class NoticeRoundRunner {
       report([]);
       return isJoining;
     }
-    const notice = await makeNotice(this.#options, { restore, revision });
+    const notice = await createRestoreNotice(this.#options, { restore, revision });
     if (hasNews) await keep(notice).catch(() => undefined);
     const backIds = new Set(present.filter((m) => m.awaySince === null).map(({ id }) => id));
     backIds.add(membership.machine);
@@ -76,8 +76,8 @@ export class NoticeRoundRunner {
     const isUrgent = await sender.run(
       { notice, absent: isLeading ? absent : null, back, holders: view.holders() },
       {
-        ask: (address) => askMachine(address, options),
-        send: (address, { signed }) => sendNotice(address, signed, options),
+        ask: (address) => fetchStoreReport(address, options),
+        send: (address, { signed }) => sendRestoreNotice(address, signed, options),
       },
     );
     report(sender.strays());
@@ -108,12 +108,12 @@ export class NoticeRoundRunner {
   }
 }
 
-/** Signs a notice with the current servers. Read `revision` first, so that it is not too high. */
-export async function makeNotice(
+/** Signs a notice that lists the current servers. The caller must have read `revision` before. */
+export async function createRestoreNotice(
   { registry, admin, clock }: Pick<RoundOptions, 'registry' | 'admin' | 'clock'>,
   { restore, revision }: { readonly restore: Restore | null; readonly revision: number },
 ): Promise<VerifiedNotice> {
-  const servers = endpointAddresses((await admin.roster.read()).servers).toSorted();
+  const servers = etcdEndpointAddresses((await admin.roster.read()).servers).toSorted();
   // This read also checks that the store is still the trusted one.
   const authorities = await registry.access.authorities();
   const known = await registry.identity.known();
@@ -131,10 +131,10 @@ export async function makeNotice(
     revision,
     at: clock.now(),
   };
-  return { ...notice, signed: signNotice(notice, authorities.api.key) };
+  return { ...notice, signed: signRestoreNotice(notice, authorities.api.key) };
 }
 
-/** Lists the machines from before the restore, also forgotten servers, which may boot and lead. */
+/** Lists the machines from before the restore. Forgotten servers count, as they may still boot. */
 function oldMachines(restore: Restore | null, view: HolderView): MachineAddress[] {
   return (restore?.machines ?? []).flatMap(({ id, role, address }) => {
     const isForgotten = view.holders().get(id)?.revoked !== undefined;

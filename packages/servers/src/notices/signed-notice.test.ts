@@ -1,19 +1,19 @@
 import { sign } from 'node:crypto';
 import { createAuthorities } from '@muster/trust';
 import { noticeNumber } from '../testing/machine-answers.ts';
-import { signNotice, verifyNotice } from './signed-notice.ts';
+import { signRestoreNotice, verifyRestoreNotice } from './signed-notice.ts';
 
 test('a notice opens only as it was signed, and only as a notice', async () => {
   const { api, etcd } = await createAuthorities('c', Date.now());
   const { signed: _, ...notice } = noticeNumber(1);
-  const signed = signNotice(notice, api.key);
-  expect(verifyNotice(signed, api.cert)).toEqual(notice);
+  const signed = signRestoreNotice(notice, api.key);
+  expect(verifyRestoreNotice(signed, api.cert)).toEqual(notice);
   const wrong = [
-    signNotice(notice, etcd.key),
+    signRestoreNotice(notice, etcd.key),
     { ...signed, text: signed.text.replace('10.0.9.1', '10.0.9.2') },
     { ...signed, signature: sign('sha256', Buffer.from(signed.text), api.key).toString('base64') },
     { ...signed, signature: '' },
-    signNotice({ ...notice, servers: [] }, api.key),
+    signRestoreNotice({ ...notice, servers: [] }, api.key),
   ];
-  expect(wrong.map((each) => verifyNotice(each, api.cert))).toEqual(wrong.map(() => null));
+  expect(wrong.map((each) => verifyRestoreNotice(each, api.cert))).toEqual(wrong.map(() => null));
 });

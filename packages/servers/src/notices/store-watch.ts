@@ -1,8 +1,8 @@
 import type { Clock } from '@muster/core';
 import type { StoreState } from '@muster/core/recovery';
 
-/** The store counts as working for this long after a response. They normally come every 2 s. */
-export const worksForMs = 5000;
+/** How long etcd counts as working after its last response. Responses normally come every 2 s. */
+export const storeResponseTtlMs = 5000;
 /** Only a longer silence makes the store count as lost. Elections and maintenance are shorter. */
 const lostAfterMs = 15_000;
 /** After an outage of this length, a server checks whether the cluster was restored meanwhile. */
@@ -40,13 +40,13 @@ export class StoreLivenessTracker {
   state(): StoreState {
     this.tick();
     const now = this.#clock.monotonic();
-    if (this.#hasAnswered && now - this.#answeredAt < worksForMs) return 'works';
+    if (this.#hasAnswered && now - this.#answeredAt < storeResponseTtlMs) return 'works';
     return now - Math.max(this.#answeredAt, this.#awakeSince) < lostAfterMs ? 'unsure' : 'lost';
   }
 
   /**
-   * Whether to poll for a restore: at first and after a long outage, until `asked` is called while
-   * the store responds.
+   * Whether this server has to ask other machines if the cluster was restored. That holds after a
+   * start or a long outage, until `asked` is called while the store responds.
    */
   mustAsk(): boolean {
     return this.#isAbsenceLong || this.#clock.monotonic() - this.#answeredAt >= longOutageMs;

@@ -24,7 +24,7 @@ import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { urlOf } from '../../../host/src/config/membership.ts';
 import { acceptRestoredStore } from '../notices/accept-restored-store.ts';
-import { askMachines } from '../notices/ask-machines.ts';
+import { fetchStoreReports } from '../notices/ask-machines.ts';
 import type { MachineStoreReport } from '../notices/ask-machines.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
@@ -194,7 +194,9 @@ export class LoopbackMembers {
 
   /** Asks a machine with the certificate of another one. */
   async ask({ address }: Member, { tls }: Member): Promise<MachineStoreReport | null> {
-    return (await askMachines({ addresses: [address], tls, limitMs: 5000 })).get(address) ?? null;
+    return (
+      (await fetchStoreReports({ addresses: [address], tls, limitMs: 5000 })).get(address) ?? null
+    );
   }
 
   async close(): Promise<void> {

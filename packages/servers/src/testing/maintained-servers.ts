@@ -16,10 +16,10 @@ import { MemoryKnownStore, silentLog } from '../../../registry/src/fake-registry
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { urlOf } from '../../../host/src/config/membership.ts';
-import { surveyServers } from '../health/survey-servers.ts';
-import { Maintainer } from '../maintenance/maintainer.ts';
+import { surveyManagedServers } from '../health/survey-servers.ts';
+import { EtcdMaintainer } from '../maintenance/maintainer.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
-import { installedEtcd } from '../members/etcd-version.ts';
+import { installedEtcdVersion } from '../members/etcd-version.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import { ownKey, saveCertificates } from '../members/own-certificates.ts';
 
@@ -157,11 +157,11 @@ export class MaintainedServers {
   /** Starts the loop of a server. That of the first one leads. */
   maintain(
     server: TestServer,
-    changes: Partial<ConstructorParameters<typeof Maintainer>[0]> = {},
-  ): Maintainer {
+    changes: Partial<ConstructorParameters<typeof EtcdMaintainer>[0]> = {},
+  ): EtcdMaintainer {
     const { name, state, endpoint } = server;
     const info: Log['info'] = (_, message) => void this.said.push(`${name}: ${message}`);
-    const maintainer = new Maintainer({
+    const maintainer = new EtcdMaintainer({
       machine: name,
       state,
       endpoint,
@@ -173,11 +173,11 @@ export class MaintainedServers {
       survey: () => this.#survey(),
       isOwnMember: () => Promise.resolve(true),
       quotaBytes: () => new LocalEtcd(state).runningQuotaBytes(),
-      installed: () => installedEtcd(join(this.programs, 'etcd')),
+      installed: () => installedEtcdVersion(join(this.programs, 'etcd')),
       tryRestart: () => this.tryRestart(server),
       returnMs: 60_000,
       settleMs: 0,
-      patienceMs: 60_000,
+      defragmentTimeoutMs: 60_000,
       pauseMs: { busy: 200, idle: 200 },
       ...changes,
     });
@@ -239,7 +239,7 @@ export class MaintainedServers {
     };
     const survey = { ask: async () => Promise.all((await members.list()).map(askOne)) };
     const sources = { knownVoters: () => [], own: () => null, direct: null };
-    return surveyServers({ admin: { survey, roster }, ...sources });
+    return surveyManagedServers({ admin: { survey, roster }, ...sources });
   }
 
   async #complete(learner: TestServer | undefined): Promise<void> {

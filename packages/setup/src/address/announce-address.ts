@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { forEachLimited } from '@muster/core';
 import { readApiTls, tlsPaths } from '@muster/host';
 import {
-  addressesOf,
-  askMachine,
-  forEachAddress,
-  KnownMachines,
-  makeNotice,
-  sendNotice,
+  createRestoreNotice,
+  fetchStoreReport,
+  lastKnownAddresses,
+  MachineAddressFile,
+  maxConcurrentCalls,
+  sendRestoreNotice,
 } from '@muster/servers';
 import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -28,10 +29,10 @@ export async function announceNewAddress(
   step('telling the other machines');
   const { registry, notices } = connection;
   const holders = await registry.access.holders();
-  const known = addressesOf(
+  const known = lastKnownAddresses(
     holders,
     await notices.machines(),
-    await new KnownMachines(state).load(),
+    await new MachineAddressFile(state).load(),
   );
   const untold = new Set(known.filter(({ id }) => id !== facts.id).map((each) => each.address));
   const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: 4000 };
@@ -39,14 +40,14 @@ export async function announceNewAddress(
   for (let due = [...untold]; due.length > 0 && clock.monotonic() - began < timeoutMs;) {
     // This write raises the revision, so that each notice is newer than the one before.
     await notices.announce();
-    const { signed } = await makeNotice(
+    const { signed } = await createRestoreNotice(
       { registry, admin: connection, clock },
       await notices.grounds(),
     );
     const again: string[] = [];
-    await forEachAddress(due, async (machine) => {
-      if ((await sendNotice(machine, signed, options)) === null) return;
-      const answer = await askMachine(machine, options);
+    await forEachLimited(due, maxConcurrentCalls, async (machine) => {
+      if ((await sendRestoreNotice(machine, signed, options)) === null) return;
+      const answer = await fetchStoreReport(machine, options);
       if (answer !== 'older' && answer?.servers.includes(address) === true) untold.delete(machine);
       else again.push(machine);
     });

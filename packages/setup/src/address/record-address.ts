@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { Holder } from '@muster/core';
 import { tlsPaths, urlOf } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
-import { memberOf, saveCertificates } from '@muster/servers';
+import { findEtcdMember, saveCertificates } from '@muster/servers';
 import { issue, publicKeyOf, readAuthorities } from '@muster/trust';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { SetupError } from '../setup/setup.ts';
@@ -18,7 +18,7 @@ export function etcdMemberOfMachine(
   members: readonly RaftMember[],
 ): RaftMember | undefined {
   const own = servers.find((server) => server.machine === machine);
-  return members.find(({ name }) => name === machine) ?? (own && memberOf(own, members));
+  return members.find(({ name }) => name === machine) ?? (own && findEtcdMember(own, members));
 }
 
 /**
@@ -52,7 +52,7 @@ export async function changeMemberAddress(
   const member = etcdMemberOfMachine(machine, await roster.read(), await members.list());
   const peerUrl = urlOf(address, 'peers');
   if (member !== undefined && member.peerUrl !== peerUrl) {
-    // After an update, etcd would list a learner as a voter, although it has no vote.
+    // Remove a learner instead, because after a URL update etcd would wrongly list it as a voter.
     if (member.isLearner) await members.remove(member.id);
     else await members.setPeerUrl(member.id, peerUrl);
   }

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { loadConfig } from '../../../host/src/config/config.ts';
 import { readFacts } from '../../../host/src/machine/facts.ts';
-import { stepDownFile } from '../../../servers/src/notices/notice-files.ts';
-import { signNotice } from '../../../servers/src/notices/signed-notice.ts';
+import { stepDownMarkerFile } from '../../../servers/src/notices/notice-files.ts';
+import { signRestoreNotice } from '../../../servers/src/notices/signed-notice.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { LoopbackMembers } from '../../../servers/src/testing/loopback-members.ts';
@@ -19,8 +19,8 @@ test('a server that has stepped down is sent to join, before any step', async ()
   try {
     const { state } = await cluster.add('server');
     const notice = noticeNumber(1);
-    const signed = signNotice(notice, cluster.authorities.api.key);
-    await stepDownFile(state).save({ ...notice, signed });
+    const signed = signRestoreNotice(notice, cluster.authorities.api.key);
+    await stepDownMarkerFile(state).save({ ...notice, signed });
     const file = join(state, '../musterd.yaml');
     const flags = { config: file, dev: false, user: false, state, acceptStore: false };
     const { config } = await loadConfig({ flags, env: {}, home: state });

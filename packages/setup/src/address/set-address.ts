@@ -16,11 +16,11 @@ import {
   etcdService,
   expiryProblem,
   LocalEtcd,
-  stepDownFile,
-  steppedDownProblem,
+  stepDownMarkerFile,
+  steppedDownMessage,
 } from '@muster/servers';
 import { machineName } from '@muster/trust';
-import { chosenAddress, defaultAddress, portProblem } from '../setup/checks.ts';
+import { checkPortIsFree, configuredAddress, defaultAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { ownEtcdAddress, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
@@ -38,7 +38,7 @@ import { announceNewAddress } from './announce-address.ts';
 const withoutMajority =
   'start the other servers; if they are lost or have new addresses too, run "musterctl recover" on one, and "musterctl join ADDRESS" on the others';
 
-/** A change of address. `membership.json` is written last, so it keeps the old one until then. */
+/** A pending change of address. `membership.json` keeps the old address until the last step. */
 interface Move {
   readonly membership: Membership;
   readonly from: string;
@@ -51,15 +51,15 @@ interface Move {
 export async function setAddress(setup: Setup, request: SetAddressRequest): Promise<void> {
   const { membership, facts, config, say } = setup;
   if (membership === null) throw new SetupError('this machine has not joined a cluster');
-  const steppedDownFor = await stepDownFile(config.state).load();
-  if (steppedDownFor !== null) throw new SetupError(steppedDownProblem(steppedDownFor));
+  const steppedDownFor = await stepDownMarkerFile(config.state).load();
+  if (steppedDownFor !== null) throw new SetupError(steppedDownMessage(steppedDownFor));
   const from = membership.address;
   if (from === null)
     return say(`${facts.hostname} is a worker that follows its address by itself.`);
   const to = await newAddress(setup, from, request.address);
   const servers = [...new Set(membership.servers.map((each) => (each === from ? to : each)))];
   const changed = { ...membership, address: to, servers: servers.toSorted() };
-  // etcd may have a third address, if an earlier run was interrupted.
+  // If an earlier run was interrupted, etcd's address may be neither the old nor the new one.
   const ofEtcd = await new LocalEtcd(config.state).address();
   if (to === from && (ofEtcd ?? from) === from) {
     await startMusterd(setup, membership);
@@ -96,7 +96,7 @@ export async function setAddress(setup: Setup, request: SetAddressRequest): Prom
 }
 
 async function newAddress(setup: Setup, from: string, given?: string): Promise<string> {
-  const chosen = await chosenAddress(setup, given, 'the address');
+  const chosen = await configuredAddress(setup, given, 'the address');
   if (chosen !== null) return chosen;
   if (await isOwnAddress(from)) return from;
   const near = await addressTowards(from);
@@ -127,7 +127,7 @@ async function check(setup: Setup, move: Move): Promise<void> {
   for (const port of hasEtcd && !isMoved
     ? (['api', 'etcd', 'peers'] as const)
     : (['api'] as const)) {
-    const problem = to === from ? null : await portProblem(to, port);
+    const problem = to === from ? null : await checkPortIsFree(to, port);
     if (problem !== null) throw new SetupError(problem);
   }
   if (!hasEtcd) return;

@@ -12,7 +12,7 @@ interface AddressWatch {
 }
 
 const checkEveryMs = 3000;
-/** Several checks must fail, as DHCP may be late at boot or the network may be restarting. */
+/** The address counts as lost only after this many failed checks, as DHCP may be late at boot. */
 const missesUntilLost = 5;
 
 /** Reports when the machine loses its address and when it gets it back, until the signal aborts. */

@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core';
 import type { RestoreMark } from '@muster/core/recovery';
-import { newerDataProblem } from '@muster/servers';
+import { staleServerDataMessage } from '@muster/servers';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */
 export interface RejoinFacts {
@@ -26,7 +26,7 @@ export function evaluateRejoin(rejoin: RejoinFacts): RejoinVerdict {
   // Whether muster has restored the server's store later than the store of this machine.
   const isRestored = restore !== null && restore.firstRevision > (own.restore?.firstRevision ?? 0);
   if (own.revision > (isRestored ? restore.firstRevision : rejoin.revision))
-    return { type: 'refused', reason: newerDataProblem(server) };
+    return { type: 'refused', reason: staleServerDataMessage(server) };
   if (own.isStoreWorking) return { type: 'ask', reason: splitClusterWarning(server) };
   if (isRestored) return { type: 'free' };
   const reason = `${server} has other data than this machine knows: it was restored by hand, or is left over from before a restore.`;

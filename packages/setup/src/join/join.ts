@@ -16,14 +16,19 @@ import {
 import type { Membership } from '@muster/host';
 import {
   expiryProblem,
+  findEtcdMember,
   LocalEtcd,
   maxVoters,
-  memberOf,
   ownKey,
   saveCertificates,
 } from '@muster/servers';
 import { fingerprintOf, parseToken } from '@muster/trust';
-import { checkCanRunEtcd, chosenAddress, parseExternalEtcd, portProblem } from '../setup/checks.ts';
+import {
+  checkCanRunEtcd,
+  checkPortIsFree,
+  configuredAddress,
+  parseExternalEtcd,
+} from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import {
   clusterIdOfLocalUnits,
@@ -147,9 +152,9 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const { state } = config;
   const pinned = former?.address ?? null;
   const kept = pinned !== null && (await isOwnAddress(pinned)) ? pinned : null;
-  const chosen = (await chosenAddress(setup, request.address)) ?? kept;
+  const chosen = (await configuredAddress(setup, request.address)) ?? kept;
   const address = chosen ?? (await addressTowardsAny(request.servers));
-  const problem = former === null ? await portProblem(address, 'api') : null;
+  const problem = former === null ? await checkPortIsFree(address, 'api') : null;
   if (problem !== null) throw new SetupError(problem);
   step('creating the key');
   const key = await ownKey(state);
@@ -218,13 +223,13 @@ async function untilCopied(
   const wait = {
     what: "this server's copy of the data",
     hint: `musterd keeps trying: all servers have to run and reach each other on ports ${ports.etcd} and ${ports.peers}; see journalctl -u muster-etcd`,
-    // A lost server may have to be removed first.
+    // Allow extra time, because the leader may first have to remove a lost server from etcd.
     limitMs: Math.max(waitMs, 90_000),
   };
   let sentence = '';
   await waitFor(setup, wait, async () => {
     const all = await members.list();
-    const own = memberOf(membership, all);
+    const own = findEtcdMember(membership, all);
     const voters = all.filter(({ isLearner }) => !isLearner).length;
     if (own === undefined || (own.isLearner && voters % 2 === 0)) return false;
     const next = `there is a ${voters === 1 ? 'third' : 'fifth'} server`;

@@ -16,14 +16,19 @@ import {
 import type { Membership } from '@muster/host';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster, Server } from '@muster/registry';
-import { endpointAddresses, memberOf, seatServer, stepDownFile } from '@muster/servers';
+import {
+  addServerToList,
+  etcdEndpointAddresses,
+  findEtcdMember,
+  stepDownMarkerFile,
+} from '@muster/servers';
 import {
   changeMemberAddress,
   readOwnIdentity,
   reissueCertificates,
   withServerAddress,
 } from '../address/record-address.ts';
-import { chosenAddress } from '../setup/checks.ts';
+import { configuredAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { findDuplicateMachine, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
@@ -47,7 +52,7 @@ interface Found {
   readonly server: string;
   readonly connection: EtcdConnection;
   readonly roster: Roster;
-  /** The addresses of its voters. */
+  /** The addresses of the voting etcd members of that store. */
   readonly servers: readonly string[];
 }
 
@@ -73,7 +78,7 @@ export async function rejoin(
     return takeServers(setup, former, servers);
   }
   const chosen =
-    (await chosenAddress(setup, request.address)) ?? (lost === null ? former.address : null);
+    (await configuredAddress(setup, request.address)) ?? (lost === null ? former.address : null);
   const address =
     former.role === 'server' ? (chosen ?? (await addressTowards(found.server))) : chosen;
   const seat = former.role === 'server' && address !== null ? seating(setup, address) : null;
@@ -101,7 +106,7 @@ async function takeServers(
 ): Promise<Membership | null> {
   const { state } = setup.config;
   // A server may have stepped down for a restore that the operators have since abandoned.
-  const mark = stepDownFile(state);
+  const mark = stepDownMarkerFile(state);
   const isUpToDate = isDeepStrictEqual(servers, former.servers.toSorted());
   if (isUpToDate && (await mark.load()) === null) return null;
   const membership = { ...former, servers };
@@ -128,7 +133,7 @@ async function findStore(
       throw error instanceof ApiError && error.status === 403 ? unknown : error;
     },
   );
-  // After a restore, the API also names the old servers, whose etcd may have other data.
+  // Use only the named server: after a restore, the other listed servers may have stale data.
   const { address: server } = await lookup(hostOf(url));
   const connection = await connectToEtcd(
     setup,
@@ -152,14 +157,16 @@ async function findStore(
     );
   }
   const members = await connection.members.list();
-  const voters = endpointAddresses(roster.servers.filter((each) => memberOf(each, members)));
+  const voters = etcdEndpointAddresses(
+    roster.servers.filter((each) => findEtcdMember(each, members)),
+  );
   return { server, connection, roster, servers: voters.length > 0 ? voters.toSorted() : [server] };
 }
 
 /** Returns a function that puts this server, with this address, into the list of servers. */
 function seating({ facts }: Setup, address: string): (roster: Roster) => readonly Server[] {
   const seat = { machine: facts.id, hostname: facts.hostname, address };
-  return ({ servers }) => seatServer(withServerAddress(servers, seat), seat, () => true);
+  return ({ servers }) => addServerToList(withServerAddress(servers, seat), seat, () => true);
 }
 
 async function confirm(setup: Setup, former: Membership, found: Found): Promise<void> {

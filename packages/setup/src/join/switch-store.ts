@@ -3,7 +3,7 @@ import { isSameStore } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
 import { actedOnOf } from '@muster/registry';
-import { acceptRestoredStore, LocalEtcd, stepDownFile } from '@muster/servers';
+import { acceptRestoredStore, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
@@ -32,7 +32,7 @@ export async function inspectOwnStore(
   membership: Membership,
 ): Promise<RejoinFacts['own']> {
   const known = await new StoreIdentityFile(setup.config.state).load();
-  // One of the addresses may lead to the other store now.
+  // Try each server separately, because some of them may belong to the restored store by now.
   const answers = membership.servers.map((server) =>
     isStoreTrusted(setup, { ...membership, servers: [server] }).catch(() => false),
   );
@@ -62,10 +62,10 @@ export async function switchToStore(
   const { state } = config;
   if (await isStoreTrusted(setup, membership)) {
     await writeMembership(state, membership);
-    return stepDownFile(state).remove();
+    return stepDownMarkerFile(state).remove();
   }
   const own = etcdMemberOfMachine(membership.machine, await roster.read(), await members.list());
-  // If this machine's etcd is a part of the new store, its data is not old.
+  // Keep etcd's data only if the local etcd is already a running member of the new store.
   if (own === undefined || !(await members.answers(own))) {
     step("setting etcd's data aside");
     await new LocalEtcd(state).setAside();

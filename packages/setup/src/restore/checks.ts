@@ -7,13 +7,18 @@ import type { Membership } from '@muster/host';
 import type { SavedCluster } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
 import { fingerprintOf } from '@muster/trust';
-import { checkCanRunEtcd, chosenAddress, defaultAddress, portProblem } from '../setup/checks.ts';
+import {
+  checkCanRunEtcd,
+  checkPortIsFree,
+  configuredAddress,
+  defaultAddress,
+} from '../setup/checks.ts';
 import { clusterIdOfLocalUnits } from '../setup/local-state.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import type { NewServer } from './stage-snapshot.ts';
+import type { RestoreTarget } from './stage-snapshot.ts';
 
-/** The clocks of two machines may differ by this much. */
+/** The clock skew that is tolerated between this machine and the one that saved the backup. */
 const skewMs = 60_000;
 
 const ownEtcdProblem =
@@ -24,19 +29,19 @@ const ownEtcdProblem =
  * @param request - null for a dry run, which checks nothing
  * @throws {SetupError}
  */
-export async function checkNewServer(
+export async function checkRestoreTarget(
   setup: Setup,
   request: { readonly address?: string } | null,
-): Promise<NewServer> {
+): Promise<RestoreTarget> {
   const { config, facts, membership } = setup;
   const { id, hostname } = facts;
   if (request === null) return { id, hostname, address: '127.0.0.1' };
   if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
   const former = membership && (await memberAddress(membership));
   const address =
-    (await chosenAddress(setup, request.address)) ?? former ?? (await defaultAddress());
+    (await configuredAddress(setup, request.address)) ?? former ?? (await defaultAddress());
   const problem =
-    (address === former ? null : await portProblem(address, 'api')) ??
+    (address === former ? null : await checkPortIsFree(address, 'api')) ??
     (await checkCanRunEtcd(setup, address));
   if (problem !== null) throw new SetupError(problem);
   // A mount point cannot be renamed, which would otherwise fail in the middle of the switch.

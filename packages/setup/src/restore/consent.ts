@@ -5,9 +5,9 @@ import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
-import { evaluateRestore, highestRevision } from './evaluate-restore.ts';
+import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
 import type { ClusterSurvey, RestoreAttempt, RestoreVerdict } from './evaluate-restore.ts';
-import type { NewServer, StagedSnapshot } from './stage-snapshot.ts';
+import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
 
 /** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
@@ -42,7 +42,7 @@ export function evaluateRestoreOrThrow(
 /** Asks the operator to confirm. If that takes long, it evaluates again and returns the result. */
 export async function confirmRestore(
   { ask, clock }: Setup,
-  { hostname, address }: NewServer,
+  { hostname, address }: RestoreTarget,
   evaluate: () => Promise<RestoreEvaluation>,
 ): Promise<RestoreEvaluation | null> {
   const began = clock.monotonic();
@@ -110,7 +110,7 @@ export function staleDataWarning(
   address: string,
 ): string[] {
   const own = survey.reports.get(address)?.data?.revision;
-  if (own === undefined || highestRevision(survey) <= own) return [];
+  if (own === undefined || highestSeenRevision(survey) <= own) return [];
   return [
     'A machine has seen newer data than that of this server. If this server was down for long, a backup may be newer.',
   ];

@@ -1,5 +1,5 @@
 import type { Restore } from '@muster/core/recovery';
-import { evaluateRestore, highestRevision, quotaForDatabase } from './evaluate-restore.ts';
+import { evaluateRestore, highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
 import type { ClusterSurvey, MachineReport, RestoreAttempt } from './evaluate-restore.ts';
 
 const self = { id: 'new', address: '10.0.0.9' };
@@ -58,7 +58,7 @@ test.each<[string, Partial<ClusterSurvey>, Partial<RestoreAttempt>, string]>([
 });
 
 test('a machine cannot push the revision to where numbers are inexact', () => {
-  expect(highestRevision(saying({ revision: Number.MAX_SAFE_INTEGER }))).toBe(0);
+  expect(highestSeenRevision(saying({ revision: Number.MAX_SAFE_INTEGER }))).toBe(0);
 });
 
 test('a restored database does not begin as a full one', () => {

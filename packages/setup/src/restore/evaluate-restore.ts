@@ -4,7 +4,7 @@ import type { Restore, StoreReport } from '@muster/core/recovery';
 
 export type MachineReport = Omit<StoreReport, 'notice' | 'health' | 'cluster'>;
 
-/** Higher reported revisions are ignored: no clock yields them before 2100, and they are unsafe. */
+/** Reported revisions above this are ignored as bogus: no clock yields one before the year 2100. */
 const maxRevision = 2 ** 52;
 
 /** The state of a cluster as its machines report it before a restore. */
@@ -41,9 +41,12 @@ export function evaluateRestore(survey: ClusterSurvey, attempt: RestoreAttempt):
   const { self, fileHash, isForced, ownRevision } = attempt;
   const last = survey.ownStore?.restore;
   const held = last?.hold === 'held' && last.server === self.id ? last : null;
-  // The held restore suffices unless a machine is ahead of it, or it now has to be forced.
+  // An earlier restore that is still on hold is reused, unless a machine has newer data than it, or
+  // `--force` was added since.
   const isEnough =
-    held !== null && highestRevision(survey) < held.firstRevision && (held.isForced || !isForced);
+    held !== null &&
+    highestSeenRevision(survey) < held.firstRevision &&
+    (held.isForced || !isForced);
   if (isEnough && held.fileHash === fileHash) return { type: 'done' };
   // A restore that is on hold has had no effect yet, so the operator may replace it with another.
   const replaced = held !== null && (fileHash !== null || held.fileHash === null) ? held.id : null;
@@ -66,7 +69,7 @@ export function evaluateRestore(survey: ClusterSurvey, attempt: RestoreAttempt):
 }
 
 /** Returns the highest revision that a machine has acted on. */
-export function highestRevision({ reports }: Pick<ClusterSurvey, 'reports'>): Revision {
+export function highestSeenRevision({ reports }: Pick<ClusterSurvey, 'reports'>): Revision {
   const all = [...reports.values()].map(({ revision }) => revision);
   return Math.max(0, ...all.filter((revision) => revision < maxRevision));
 }

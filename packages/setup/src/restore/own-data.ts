@@ -2,12 +2,11 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { randomUUID } from 'node:crypto';
-import { systemctl } from '@muster/host';
+import { runProgram, systemctl } from '@muster/host';
 import { commitWholeLog } from '@muster/registry';
 import { etcdService } from '@muster/servers';
 import { isolatedEtcdFlags, startEtcdProgram } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
-import { runOrThrow } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import { assertDiskSpace } from './stage-snapshot.ts';
 
@@ -21,8 +20,8 @@ export async function withOwnDatabaseCopy(
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
-  const bytes = Number.parseInt(await runOrThrow('du', '--summarize', '--block-size=1', data), 10);
-  // The restored data is no larger than its source.
+  const bytes = Number.parseInt(await runProgram('du', '--summarize', '--block-size=1', data), 10);
+  // Reserve room for the copy and for the restored data, which is no larger than the copy.
   await assertDiskSpace(place, 2 * bytes);
   const restartEtcd = await ensureEtcdRestart(config.runtime);
   try {
@@ -31,7 +30,7 @@ export async function withOwnDatabaseCopy(
     step("copying etcd's data");
     const copy = join(place.directory, 'copy');
     const cp = ['cp', '--archive', '--dereference', data, copy];
-    await runOrThrow('setpriv', '--pdeathsig', 'KILL', ...cp);
+    await runProgram('setpriv', '--pdeathsig', 'KILL', ...cp);
     step("applying etcd's log");
     await use(await replayRaftLog(place, copy));
   } finally {
@@ -53,7 +52,7 @@ async function ensureEtcdRestart(runtime: string): Promise<() => Promise<void>> 
   const unit = `muster-recover-${randomUUID()}.service`;
   const start = ['start', '--no-block', etcdService];
   const wait = ['flock', join(runtime, 'setup/musterd.lock'), 'systemctl', ...start];
-  await runOrThrow('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
+  await runProgram('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
   return async () => {
     await systemctl(...start);
     await systemctl('stop', unit);

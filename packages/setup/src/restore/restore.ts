@@ -5,7 +5,7 @@ import { etcdProgram, etcdService } from '@muster/servers';
 import { musterdService } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { checkNewServer, readAgeKeyFile, requireServerWithData } from './checks.ts';
+import { checkRestoreTarget, readAgeKeyFile, requireServerWithData } from './checks.ts';
 import {
   confirmRestore,
   evaluateRestoreOrThrow,
@@ -65,7 +65,7 @@ async function fromBackup(
 ): Promise<void> {
   const { config, membership, clock, step, say } = setup;
   const { file, isForced } = request;
-  const server = await checkNewServer(setup, request.isDryRun ? null : request);
+  const server = await checkRestoreTarget(setup, request.isDryRun ? null : request);
   const identities = await Promise.all(request.identityFiles.map(readAgeKeyFile));
   step('checking the backup');
   let shown = 0;
@@ -109,7 +109,7 @@ async function fromOwnData(
   const { state } = setup.config;
   const membership = requireServerWithData(setup);
   const { prefix, servers } = membership;
-  const server = await checkNewServer(setup, request);
+  const server = await checkRestoreTarget(setup, request);
   const { isForced } = request;
   const others = [server.address];
   const evaluate = async (): Promise<RestoreEvaluation> => {

@@ -9,16 +9,16 @@ import type { Setup } from '../setup/setup.ts';
 import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
 import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './consent.ts';
 import type { RestoreEvaluation } from './consent.ts';
-import { highestRevision, quotaForDatabase } from './evaluate-restore.ts';
+import { highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
 import type { ClusterSurvey } from './evaluate-restore.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
-import type { NewServer } from './stage-snapshot.ts';
+import type { RestoreTarget } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
 import type { PendingRestore } from './switch-files.ts';
 import {
   issueServerCertificates,
-  knownMachines,
+  machinesInBackup,
   makeOnlyServer,
   workersTooOldForRestore,
 } from './take-over.ts';
@@ -28,7 +28,7 @@ import { writePendingRestore } from './work-directory.ts';
 interface Source {
   readonly snapshot: string;
   readonly prefix: string;
-  readonly server: NewServer;
+  readonly server: RestoreTarget;
   readonly isForced: boolean;
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
@@ -54,7 +54,7 @@ export async function stageNewServer(
       const savedAt =
         backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
       const { holder } = await issueServerCertificates(files, saved, { server, now: clock.now() });
-      const known = knownMachines(saved, server.id);
+      const known = machinesInBackup(saved, server.id);
       const evaluate = async (): Promise<RestoreEvaluation> => {
         step('asking the machines');
         const servers = [...addressesWithRole(known, 'server'), ...(membership?.servers ?? [])];
@@ -72,7 +72,7 @@ export async function stageNewServer(
         last = (await confirmRestore(setup, server, evaluate)) ?? last;
         isConfirmed = true;
       }
-      above = highestRevision(last.survey);
+      above = highestSeenRevision(last.survey);
       if (above >= firstRevision) continue;
 
       step('making this machine the only server');
@@ -139,7 +139,7 @@ function addressesWithRole(
 function withReportedAddresses(
   known: readonly KnownMachine[],
   { reports }: ClusterSurvey,
-  server: NewServer,
+  server: RestoreTarget,
 ): KnownMachine[] {
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const byId = new Map(reported.map(({ id, address }) => [id, address]));

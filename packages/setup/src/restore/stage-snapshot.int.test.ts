@@ -22,7 +22,7 @@ import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
 import type { StagedSnapshot, StageSnapshotOptions } from './stage-snapshot.ts';
 import {
   issueServerCertificates,
-  knownMachines,
+  machinesInBackup,
   makeOnlyServer,
   workersTooOldForRestore,
 } from './take-over.ts';
@@ -163,7 +163,7 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
     server,
     now,
   });
-  const machines = knownMachines(saved, server.id);
+  const machines = machinesInBackup(saved, server.id);
   expect(machines.map((each) => `${each.id} ${each.address}`)).toEqual([
     'absent null',
     'm1 10.0.0.1',

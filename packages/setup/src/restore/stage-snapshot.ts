@@ -11,7 +11,7 @@ import { startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 
 /** The machine that becomes the only server. */
-export interface NewServer {
+export interface RestoreTarget {
   readonly id: string;
   readonly hostname: string;
   readonly address: string;
@@ -21,7 +21,7 @@ export interface StageSnapshotOptions {
   /** The path of a snapshot of etcd, or of a member's database. */
   readonly snapshot: string;
   readonly prefix: string;
-  readonly server: NewServer;
+  readonly server: RestoreTarget;
   /** The highest revision that a machine is known to have acted on. */
   readonly above: Revision;
   /** In ms since the epoch. */
@@ -44,7 +44,7 @@ export interface StagedSnapshot {
 
 /** The disk space that etcd preallocates for two segments of its write-ahead log. */
 const logBytes = 2 * 64_000_000;
-/** Is added to a revision that is ahead of the clock, to exceed writes that nobody has reported. */
+/** The margin above a revision that is ahead of the clock. It covers unreported writes. */
 const revisionMargin = 1_000_000_000;
 
 /** Returns the directory with the staged files, which will replace those of the state directory. */
@@ -82,7 +82,7 @@ export async function stageSnapshot(
     'initial-cluster-token': id,
     'bump-revision': revision - former,
     'mark-compacted': true,
-    // A member's database has no checksum. That of a snapshot was compared when it was unpacked.
+    // A member's database has no checksum, and a backup's was verified when it was unpacked.
     'skip-hash-check': true,
   }).output();
 

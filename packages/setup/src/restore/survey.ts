@@ -3,7 +3,7 @@ import { readApiTls, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { isPermissionDenied, openEtcdAdmin, RestoredData } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
-import { askMachines, readEtcdOptions, worksForMs } from '@muster/servers';
+import { fetchStoreReports, readEtcdOptions, storeResponseTtlMs } from '@muster/servers';
 import type { ClusterSurvey, MachineReport } from './evaluate-restore.ts';
 
 interface SurveyOptions {
@@ -26,8 +26,8 @@ export async function surveyCluster(options: SurveyOptions): Promise<ClusterSurv
   const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
   const isClaimed = [...first.reports.values()].some(({ isStoreWorking }) => isStoreWorking);
   if (hasMajority || !isClaimed) return first;
-  // The servers may have just been switched off, which a machine notices only after this time.
-  await sleep(worksForMs);
+  // The servers may have just gone down. Wait until the machines have noticed, and ask again.
+  await sleep(storeResponseTtlMs);
   const second = await surveyOnce(options);
   // If a machine does not respond the second time, its first report still counts.
   return { ...second, reports: new Map([...first.reports, ...second.reports]) };
@@ -43,14 +43,14 @@ async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   const probed = new Set([ownAddress]);
   const ask = async (addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) asked.add(address);
-    for (const [address, report] of await askMachines({
+    for (const [address, report] of await fetchStoreReports({
       addresses,
       tls,
       limitMs: requestTimeoutMs,
     }))
       if (report !== null) reports.set(address, report);
   };
-  // etcd may work although no musterd says so: they may be stopped, or too old to be asked.
+  // Probe etcd directly too: it may have a quorum while musterd is stopped or too old to report.
   const probe = async (address: string): Promise<void> => {
     probed.add(address);
     const read = withEtcdAdmin({ state: certificates, prefix, address }, ({ roster }) =>

@@ -5,17 +5,17 @@ import type { UnpackedBackup } from '@muster/backup';
 import { openTreeStore } from '@muster/files';
 import { isRecord, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
 import { storeDirectory } from '@muster/provision';
-import { LocalEtcd, moveAside } from '@muster/servers';
-import type { EtcdSetup } from '@muster/servers';
+import { LocalEtcd, renameToOld } from '@muster/servers';
+import type { EtcdMemberConfig } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
 import { stagedStateDirectory } from './stage-snapshot.ts';
 import { removeWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 
-/** The content of the marker file. With the staged files, it suffices to complete a restore. */
+/** The marker file of a committed restore. With the staged files, it allows resuming the switch. */
 export interface PendingRestore {
   /** The path of the backup, or null if the command is `recover`. */
   readonly file: string | null;
-  readonly member: EtcdSetup;
+  readonly member: EtcdMemberConfig;
   readonly unpacked: Pick<UnpackedBackup, 'trees' | 'treesDirectory'> | null;
 }
 
@@ -60,7 +60,7 @@ export async function switchToStagedFiles(
   const staged = stagedStateDirectory({ directory: restoreWorkDirectory(state) });
   for (const name of await readdir(staged)) {
     step(`setting ${name} aside`);
-    await moveAside(join(state, name));
+    await renameToOld(join(state, name));
     step(`moving ${name} in`);
     await rename(join(staged, name), join(state, name));
   }

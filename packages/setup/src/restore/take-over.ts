@@ -7,7 +7,7 @@ import type { Credentials } from '@muster/protocol';
 import type { SavedCluster } from '@muster/registry';
 import { ownKey, saveCertificates } from '@muster/servers';
 import { etcdUserOf, firstHolder, issue, publicKeyOf, serverUrl } from '@muster/trust';
-import type { NewServer, StagedSnapshot } from './stage-snapshot.ts';
+import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
 
 /** The certificates of the new server, and their record. */
 interface ServerIdentity {
@@ -20,7 +20,7 @@ interface ServerIdentity {
 export async function issueServerCertificates(
   state: string,
   { authorities, holders }: SavedCluster,
-  { server, now }: { readonly server: NewServer; readonly now: number },
+  { server, now }: { readonly server: RestoreTarget; readonly now: number },
 ): Promise<ServerIdentity> {
   const key = await ownKey(state);
   const holder = {
@@ -34,9 +34,9 @@ export async function issueServerCertificates(
 }
 
 /** Returns the other machines whose certificates are not revoked, sorted by host name. */
-export function knownMachines(saved: SavedCluster, self: string): KnownMachine[] {
+export function machinesInBackup(saved: SavedCluster, self: string): KnownMachine[] {
   const present = new Map(saved.machines.map((machine) => [machine.id, machine]));
-  // A backup from just after an earlier restore may lack presences, so use that restore's list too.
+  // A backup taken just after an earlier restore may lack addresses, so use that restore's too.
   const earlier = new Map(saved.restore?.machines.map(({ id, address }) => [id, address]));
   const known = saved.holders.flatMap(({ name: id, role, hostname, address, revoked }) => {
     if (!isMachineRole(role) || revoked !== undefined || id === self) return [];
@@ -75,7 +75,7 @@ export function workersTooOldForRestore(
 
 interface TakeOver {
   readonly restore: Omit<Restore, 'modRevision'>;
-  readonly server: NewServer;
+  readonly server: RestoreTarget;
   readonly holder: Holder;
   /** The workers that lose their access to etcd. */
   readonly lockedOut: readonly KnownMachine[];

@@ -1,8 +1,13 @@
 import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { restoreMarkPath, syncDirectory, unlessCode, writeFileAtomically } from '@muster/host';
-import { runOrThrow } from '../setup/setup.ts';
+import {
+  restoreMarkPath,
+  runProgram,
+  syncDirectory,
+  unlessCode,
+  writeFileAtomically,
+} from '@muster/host';
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -51,7 +56,7 @@ export function removeWorkDirectory(state: string): void {
 /** Commits the restore by writing the marker file. No service starts until the switch is done. */
 export async function writePendingRestore(state: string, mark: object): Promise<void> {
   const draft = join(restoreWorkDirectory(state), 'ready.json');
-  await runOrThrow('sync', '--file-system', restoreWorkDirectory(state));
+  await runProgram('sync', '--file-system', restoreWorkDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
   // Rename synchronously, or the marker could appear while a signal handler removes the files.
   renameSync(draft, restoreMarkPath(state));

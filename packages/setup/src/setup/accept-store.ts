@@ -6,7 +6,7 @@ import type { AcceptStoreRequest } from '@muster/core/recovery';
 import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
 import { glanceAtStore, MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { Store, StoreGlance } from '@muster/registry';
-import { stepDownFile, steppedDownProblem } from '@muster/servers';
+import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
 import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
@@ -26,8 +26,8 @@ export async function acceptStore(
   service: Service = (verb) => systemctl(verb, musterdService),
 ): Promise<void> {
   const { config, facts, log, say, ask, step } = setup;
-  const steppedDownFor = await stepDownFile(config.state).load();
-  if (steppedDownFor !== null) throw new SetupError(steppedDownProblem(steppedDownFor));
+  const steppedDownFor = await stepDownMarkerFile(config.state).load();
+  if (steppedDownFor !== null) throw new SetupError(steppedDownMessage(steppedDownFor));
   const file = new StoreIdentityFile(config.state);
   const directory = join(config.runtime, 'units');
   const checkpoints = new FileCheckpointStore({ directory, bootId: facts.bootId, log });

@@ -5,15 +5,21 @@ import { InvalidInputError } from '@muster/core';
 import type { InitRequest } from '@muster/core';
 import { endpoint, errorCode, hostAndPort, isOwnAddress, ports, readAddress } from '@muster/host';
 import type { ExternalEtcd } from '@muster/host';
-import { etcdService, installedEtcd, LocalEtcd, minorOf, testedMinor } from '@muster/servers';
-import { unitLoadProblem } from './services.ts';
+import {
+  etcdService,
+  installedEtcdVersion,
+  LocalEtcd,
+  minorVersionOf,
+  testedEtcdMinor,
+} from '@muster/servers';
+import { checkUnitIsLoadable } from './services.ts';
 import type { Setup } from './setup.ts';
 
 /**
  * Returns the address that the operator has chosen, by `--address` or `machine.address`.
  * @param name - how errors name the option
  */
-export async function chosenAddress(
+export async function configuredAddress(
   { config }: Setup,
   option?: string,
   name = '--address',
@@ -52,7 +58,10 @@ function ownAddresses(withLoopback: boolean): string[] {
 }
 
 /** Returns why this machine cannot listen on the service's port, or null if it can. */
-export function portProblem(address: string, service: keyof typeof ports): Promise<string | null> {
+export function checkPortIsFree(
+  address: string,
+  service: keyof typeof ports,
+): Promise<string | null> {
   const where = hostAndPort(address, service);
   return new Promise((done) => {
     const server = createServer((socket) => socket.destroy());
@@ -65,14 +74,14 @@ export function portProblem(address: string, service: keyof typeof ports): Promi
 
 /** Returns why this machine cannot run etcd, or null if it can. */
 export async function checkCanRunEtcd({ config }: Setup, address: string): Promise<string | null> {
-  const version = await installedEtcd();
-  if (version === null || minorOf(version) < testedMinor) {
-    const found = version === null ? 'none' : `3.${minorOf(version)}`;
+  const version = await installedEtcdVersion();
+  if (version === null || minorVersionOf(version) < testedEtcdMinor) {
+    const found = version === null ? 'none' : `3.${minorVersionOf(version)}`;
     return `a server needs etcd 3.5, and this machine has ${found}; muster's Debian package includes it`;
   }
-  const missing = await unitLoadProblem(etcdService);
+  const missing = await checkUnitIsLoadable(etcdService);
   if (missing !== null || (await new LocalEtcd(config.state).token()) !== null) return missing;
-  return (await portProblem(address, 'etcd')) ?? (await portProblem(address, 'peers'));
+  return (await checkPortIsFree(address, 'etcd')) ?? (await checkPortIsFree(address, 'peers'));
 }
 
 /**

@@ -22,7 +22,7 @@ export async function drainSelf(
   const { facts, clock, step, note } = setup;
   const client = localApiClient(setup);
   const snapshot = (await registry.units.cluster()).snapshot();
-  // A kept unit cannot move, and only this machine may have its file.
+  // Refuse while units are kept after a restore: they cannot move, and their files may be unique.
   const kept = keptCopies(snapshot).filter(({ machine }) => machine === facts.id);
   if (kept.length > 0 && !isForced) {
     const names = some(kept.map(({ unit }) => unit));

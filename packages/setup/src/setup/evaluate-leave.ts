@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 
 /** A server whose etcd member has started. `leave` ignores all others. */
-export interface ObservedServer {
+interface ObservedServer {
   readonly machine: string;
   readonly hostname: string;
   readonly isVoter: boolean;

@@ -1,6 +1,6 @@
 import type { Membership } from '@muster/host';
 import { DuplicateMachineFile, isOwnAddress } from '@muster/host';
-import { memberOf } from '@muster/servers';
+import { findEtcdMember } from '@muster/servers';
 import type { EtcdConnection } from './connection.ts';
 import type { Setup } from './setup.ts';
 
@@ -30,7 +30,7 @@ export async function findDuplicateMachine(
   // A server's etcd keeps running while its musterd is stopped.
   const address = ownEtcdAddress(membership);
   if (address === null || (await isOwnAddress(address))) return null;
-  const member = memberOf({ address }, await members.list());
+  const member = findEtcdMember({ address }, await members.list());
   if (member === undefined || member.clientUrl === null) return null;
   return (await members.answers(member)) ? `The server at ${address}` : null;
 }

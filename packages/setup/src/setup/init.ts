@@ -4,8 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Authorities, InitRequest } from '@muster/core';
 import { isRecord, StateFile, urlOf, writeMembership } from '@muster/host';
 import type { ExternalEtcd, Membership } from '@muster/host';
-import { LocalEtcd, otherClusterError, ownKey, saveCertificates } from '@muster/servers';
-import type { EtcdSetup } from '@muster/servers';
+import { foreignUnitsError, LocalEtcd, ownKey, saveCertificates } from '@muster/servers';
+import type { EtcdMemberConfig } from '@muster/servers';
 import {
   createAuthorities,
   createToken,
@@ -15,10 +15,10 @@ import {
 } from '@muster/trust';
 import {
   checkCanRunEtcd,
-  chosenAddress,
+  checkPortIsFree,
+  configuredAddress,
   defaultAddress,
   parseExternalEtcd,
-  portProblem,
 } from './checks.ts';
 import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
@@ -35,7 +35,7 @@ import type { Setup } from './setup.ts';
 /** Creates a cluster with this machine as its server. An interrupted run can safely be repeated. */
 export async function init(setup: Setup, request: InitRequest): Promise<void> {
   const etcd = parseExternalEtcd(request);
-  const chosen = await chosenAddress(setup, request.address);
+  const chosen = await configuredAddress(setup, request.address);
   const membership =
     setup.membership ?? (await found(setup, chosen ?? (await defaultAddress()), etcd));
   const isSame =
@@ -58,7 +58,7 @@ async function found(
   const { config, facts, clock, step } = setup;
   const { state } = config;
   const problem =
-    (await portProblem(address, 'api')) ??
+    (await checkPortIsFree(address, 'api')) ??
     (etcd === null ? await checkCanRunEtcd(setup, address) : null);
   if (problem !== null) throw new SetupError(problem);
   const boundTo = await clusterIdOfLocalUnits(setup);
@@ -91,10 +91,9 @@ async function found(
       : { hint: 'check --etcd and its certificates', limitMs: 5000 };
   await waitFor(setup, { what: 'etcd', ...wait }, () => roster.read().then(() => true));
   const { clusterId } = (await registry.units.cluster()).snapshot();
-  if (boundTo !== null && boundTo !== clusterId) throw otherClusterError();
+  if (boundTo !== null && boundTo !== clusterId) throw foreignUnitsError();
   if (etcd === null && credentials.etcd !== undefined) {
-    // Configure without `isNew`, so that after a data loss etcd starts no empty, unprotected
-    // cluster.
+    // Drop `isNew`, or after a data loss etcd would start an empty cluster without access control.
     await new LocalEtcd(state).configure(member);
     await becomeFirstServer(setup, connection, { address, user: credentials.etcd.user });
   }
@@ -139,7 +138,7 @@ async function ownAuthorities(setup: Setup, address: string): Promise<Authoritie
       `an init at ${begun.address} was begun here; continue it with --address ${begun.address}, or undo it with "musterctl leave --force"`,
     );
   }
-  // New authorities would replace the only certificates that open this etcd.
+  // Refuse to create new CAs, which would replace the only certificates that this etcd accepts.
   if ((await new LocalEtcd(config.state).token()) !== null) {
     throw new SetupError(
       'this machine has the data of a cluster; "musterctl leave --force" sets it aside',
@@ -150,7 +149,7 @@ async function ownAuthorities(setup: Setup, address: string): Promise<Authoritie
   return authorities;
 }
 
-async function startEtcd(setup: Setup, member: EtcdSetup): Promise<void> {
+async function startEtcd(setup: Setup, member: EtcdMemberConfig): Promise<void> {
   // Stop musterd, because with --dev it runs an etcd of its own on the same data.
   await stopMusterd(setup);
   setup.step('starting etcd');

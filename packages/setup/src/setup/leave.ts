@@ -8,7 +8,12 @@ import type { Membership } from '@muster/host';
 import { removeNames, removeStore, storeDirectory, storedTrees } from '@muster/provision';
 import type { EtcdAdmin, Roster } from '@muster/registry';
 import { isPermissionDenied } from '@muster/registry';
-import { LocalEtcd, memberOf, readEtcdOptions, retireBackups } from '@muster/servers';
+import {
+  deleteOrArchiveBackups,
+  findEtcdMember,
+  LocalEtcd,
+  readEtcdOptions,
+} from '@muster/servers';
 import { serverName } from '@muster/trust';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -57,7 +62,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   const mayHaveOnlyCopies = isForced || leaving !== 'released';
   const store = await removeStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
-  const backups = await retireBackups(config.state, { mayBeLast: leaving !== 'released' });
+  const backups = await deleteOrArchiveBackups(config.state, { mayBeLast: leaving !== 'released' });
   if (leaving === 'released' && (await etcd.token()) !== null)
     await removeStateFiles(setup, 'etcd');
   else await etcd.setAside();
@@ -78,7 +83,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   }
 }
 
-/** Does the steps that need the cluster. Returns `released` if that has removed this machine. */
+/** Drains this machine and asks the cluster to remove it. Returns `released` if it has done so. */
 async function signOff(
   setup: Setup,
   membership: Membership,
@@ -128,7 +133,7 @@ async function signOff(
   await writeMembership(config.state, begun);
   await stopMusterd(setup);
   await writeMembership(config.state, begun);
-  // A socket unit may have started musterd again. From now on it refuses to start.
+  // Stop musterd again, as socket activation may have started it. With `leaving` it cannot start.
   await stopMusterd(setup);
   await removeUnits(setup);
   try {
@@ -137,13 +142,13 @@ async function signOff(
     if (membership.etcd !== null) await connection.roster.dissolve();
     return 'alone';
   } catch (error) {
-    // The vote of this server may still be needed, so --force is not suggested.
+    // Do not suggest --force in this error, because etcd's quorum may still need this server.
     if (!isForced) throw error;
     return giveUp(error);
   }
 }
 
-/** Leaves without telling the cluster, which would take a clone's requests for the original's. */
+/** Leaves without telling the cluster, which would remove the original instead of this clone. */
 async function leaveAsClone(
   { note, ask }: Setup,
   membership: Membership,
@@ -167,8 +172,8 @@ async function leaveAsClone(
 }
 
 /**
- * Ensures that this is the only server that leaves, and that it still may. Each server writes its
- * departure before it reads the others, so of two at once, at least one sees the other.
+ * Ensures that no other server is leaving, and that leaving is still safe. Each server writes its
+ * departure before it reads the others, so of two concurrent ones, at least one sees the other.
  */
 async function takeTurn(
   setup: Setup,
@@ -265,7 +270,7 @@ async function evaluate(
   }
   const all = await members.list();
   const seen = roster.servers.map(async (server) => {
-    const member = memberOf(server, all);
+    const member = findEtcdMember(server, all);
     if (member === undefined || member.clientUrl === null) return [];
     return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
   });

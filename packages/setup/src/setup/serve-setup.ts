@@ -22,7 +22,7 @@ import {
 } from '@muster/host';
 import type { Config, Membership } from '@muster/host';
 import { createLog } from '@muster/telemetry';
-import { assertNoUnmanagedMusterd, musterdService, unitLoadProblem } from './services.ts';
+import { assertNoUnmanagedMusterd, checkUnitIsLoadable, musterdService } from './services.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
@@ -30,7 +30,7 @@ import type { Setup } from './setup.ts';
 const stateDirectory = '/var/lib/muster';
 
 /** Carries out the request of the musterctl that has started this process, and exits. */
-export async function serveSetup(
+export async function serveSetupRequest(
   carryOut: (setup: Setup, request: SetupRequest) => Promise<void>,
 ): Promise<never> {
   // Exit when musterctl is killed, so that no setup continues unattended.
@@ -65,7 +65,7 @@ async function prepare(
   request: SetupRequest,
   send: (type: SetupMessage['type'], text: string) => void,
 ): Promise<Setup> {
-  const problem = await unitLoadProblem(musterdService);
+  const problem = await checkUnitIsLoadable(musterdService);
   if (problem !== null) throw new SetupError(problem);
   const config = await readServiceConfig(request);
   const facts = await readFacts(null);

@@ -8,19 +8,20 @@ import {
   acquireInstanceLock,
   AlreadyRunningError,
   roleKey,
+  runProgram,
   systemctl,
   systemdVersionIn,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { etcdService, installedEtcd, untestedWarning } from '@muster/servers';
-import { runOrThrow, SetupError, waitFor } from './setup.ts';
+import { etcdService, installedEtcdVersion, untestedEtcdWarning } from '@muster/servers';
+import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 export const musterdService = 'musterd.service';
 const hint = 'see journalctl -u musterd, and run this command again';
 
 /** Returns why systemd cannot load a unit, or null if it can. */
-export async function unitLoadProblem(unit: string): Promise<string | null> {
+export async function checkUnitIsLoadable(unit: string): Promise<string | null> {
   const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
   if (state === 'loaded') return null;
   if (state !== 'not-found') return `${unit} is ${state}; see systemctl status ${unit}`;
@@ -60,10 +61,12 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
   step('enabling the services');
   // A system extension has no installation script that could create the groups.
   if (existsSync('/usr/lib/sysusers.d/muster.conf'))
-    await runOrThrow('systemd-sysusers', 'muster.conf');
+    await runProgram('systemd-sysusers', 'muster.conf');
   const units =
     role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
-  const warning = units.includes(etcdService) ? untestedWarning(await installedEtcd()) : null;
+  const warning = units.includes(etcdService)
+    ? untestedEtcdWarning(await installedEtcdVersion())
+    : null;
   if (warning !== null) setup.note(`warning: ${warning}`);
   for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
   await systemctl('enable', ...units);
@@ -85,7 +88,7 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
 
 export async function disableServices(): Promise<void> {
   for (const unit of ['musterd.socket', 'musterd-read.socket', musterdService, etcdService]) {
-    if ((await unitLoadProblem(unit)) === null) await systemctl('disable', '--now', unit);
+    if ((await checkUnitIsLoadable(unit)) === null) await systemctl('disable', '--now', unit);
   }
 }
 

@@ -3,7 +3,6 @@ import { UnreachableError } from '@muster/client';
 import { messageOf, MusterError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Config, Facts, Membership } from '@muster/host';
-import { runProgram } from '@muster/systemd';
 import type { DaemonLog } from '@muster/telemetry';
 
 export class SetupError extends MusterError {
@@ -55,15 +54,4 @@ export async function waitFor(
     note(`waiting for ${what}`);
     notes += 1;
   }
-}
-
-/** Runs a program and returns its output. The timeout allows for copying etcd's data slowly. */
-export async function runOrThrow(...command: readonly string[]): Promise<string> {
-  const { status, stdout, stderr, errorCode } = await runProgram(command, {
-    timeoutMs: 86_400_000,
-  });
-  if (status === 0) return stdout.trim();
-  const line = command.join(' ');
-  const why = errorCode === null ? `Command failed: ${line}\n` : `spawn ${command[0]} ${errorCode}`;
-  throw new SetupError(`${line} failed: ${stderr.trim() || why}`);
 }

@@ -1,9 +1,9 @@
 import { VirtualClock } from '@muster/core/testing';
-import { backendOf, enabledServers } from '../haproxy/tables.ts';
-import { structureHash } from '../haproxy/config-file.ts';
+import { backendOf, enabledServerNames } from '../haproxy/tables.ts';
+import { proxyConfigHash } from '../haproxy/config-file.ts';
 import { ProxyRecords } from '../testing/proxy-records.ts';
-import type { ProxyHost, StoredProxy } from './proxy-host.ts';
-import { ProxyKeeper } from './proxy-keeper.ts';
+import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
+import { ProxyKeeper } from './proxy-controller.ts';
 
 const never = new Promise<never>(() => undefined);
 const log = { debug: jest.fn(), info: jest.fn(), warn: jest.fn(), error: jest.fn() };
@@ -17,10 +17,10 @@ let worker: { hash: string; servers: Map<string, boolean> } | null;
 let host: ReturnType<typeof slowHost>;
 
 function readFile(): typeof worker {
-  const servers = [...enabledServers(file?.tables['host:a.test'])].map(
+  const servers = [...enabledServerNames(file?.tables['host:a.test'])].map(
     (name) => [name, true] as const,
   );
-  return file && { hash: structureHash(file.trial ?? file.structure), servers: new Map(servers) };
+  return file && { hash: proxyConfigHash(file.trial ?? file.structure), servers: new Map(servers) };
 }
 
 /** It has one backend, and a reload takes 3 s from reading the file. */

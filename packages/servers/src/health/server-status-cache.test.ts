@@ -1,7 +1,7 @@
 import type { ServerSurvey } from '@muster/core/recovery';
 import { seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import { ServerWatch } from './server-watch.ts';
+import { ServerWatch } from './server-status-cache.ts';
 
 const well = { servers: [seenServer(1), seenServer(2)] };
 const ill = { servers: [seenServer(1), seenServer(2, silentMember)] };

@@ -4,14 +4,14 @@ import { backoffMs, messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
 import { signAcmeRequest } from './account-key.ts';
-import { errorFromResponse, parseAcmeResponse, retryAfterOf } from './acme-responses.ts';
-import { OrderError } from './issuers.ts';
-import type { OrderRequest } from './issuers.ts';
+import { errorFromResponse, parseAcmeResponse, parseRetryAfter } from './acme-responses.ts';
+import { AcmeError } from './issuers.ts';
+import type { AcmeOrderRequest } from './issuers.ts';
 
-export interface AcmeOptions extends OrderRequest {
+export interface AcmeOrderOptions extends AcmeOrderRequest {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Replaces the CAs that Node trusts for the connection. */
+  /** The root certificate for HTTPS requests to the CA. It replaces Node's default roots. */
   readonly ca?: string;
 }
 
@@ -21,15 +21,15 @@ const maxBadNonces = 20;
 const maxRetries = 3;
 const untrustedCodes = /^(?:UNABLE_TO_(?:VERIFY|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO_SELF_SIGNED)/;
 
-/** Makes the requests of one ACME order, within its timeout. All methods throw `OrderError`. */
-export class AcmeRequests {
-  readonly #options: AcmeOptions;
+/** Makes the requests of one ACME order, within its timeout. All methods throw `AcmeError`. */
+export class AcmeOrderClient {
+  readonly #options: AcmeOrderOptions;
   readonly #endsAt: number;
   #nonceUrl = '';
   #nonce: string | null = null;
   #account: string | null = null;
 
-  constructor(options: AcmeOptions) {
+  constructor(options: AcmeOrderOptions) {
     this.#options = options;
     this.#endsAt = options.clock.monotonic() + orderTimeoutMs;
   }
@@ -53,7 +53,7 @@ export class AcmeRequests {
       );
     } catch (error) {
       if (!isAcmeProblem(error, 'externalAccountRequired')) throw error;
-      throw new OrderError(
+      throw new AcmeError(
         'the CA requires an external account, which muster does not support: name another CA in Certificates=, or set an own certificate as the credential route-tls.NAME',
       );
     }
@@ -65,7 +65,7 @@ export class AcmeRequests {
     for (let refused = 0; ; refused += 1) {
       if (this.#nonce === null) await this.#send('HEAD', this.#nonceUrl);
       const nonce = this.#nonce;
-      if (nonce === null) throw new OrderError('the CA has sent no nonce');
+      if (nonce === null) throw new AcmeError('the CA has sent no nonce');
       this.#nonce = null;
       const body = signAcmeRequest(
         this.#options.accountKey,
@@ -94,12 +94,12 @@ export class AcmeRequests {
 
   /** Waits before the next poll of a resource, at least as long as its `Retry-After` demands. */
   pauseAfter(answer: Answer, polls: number): Promise<void> {
-    const retryAfterMs = retryAfterOf(answer, this.#options.clock.now());
+    const retryAfterMs = parseRetryAfter(answer, this.#options.clock.now());
     return this.pauseOrThrow(tooSlow(retryAfterMs), polls);
   }
 
   /** Waits before a retry, or throws `error` if the order would time out meanwhile. */
-  async pauseOrThrow(error: OrderError, tries: number): Promise<void> {
+  async pauseOrThrow(error: AcmeError, tries: number): Promise<void> {
     const { clock, signal } = this.#options;
     const ms = Math.max(error.facts.retryAfterMs ?? 0, backoffMs(tries, 1000, 5000));
     if (clock.monotonic() + ms >= this.#endsAt) throw error;
@@ -112,7 +112,7 @@ export class AcmeRequests {
       try {
         return await request();
       } catch (error) {
-        if (!(error instanceof OrderError) || tries > maxRetries) throw error;
+        if (!(error instanceof AcmeError) || tries > maxRetries) throw error;
         const { isTransient, retryAfterMs, isNotFound } = error.facts;
         if (!isTransient && !retryAfterMs && !(mayLag && isNotFound)) throw error;
         await this.pauseOrThrow(error, tries);
@@ -124,7 +124,7 @@ export class AcmeRequests {
     const { clock, signal, ca } = this.#options;
     const url = URL.canParse(address) ? new URL(address) : null;
     if (url?.protocol !== 'https:')
-      throw new OrderError(`the CA's URL ${address} does not use https`);
+      throw new AcmeError(`the CA's URL ${address} does not use https`);
     if (clock.monotonic() >= this.#endsAt) throw tooSlow();
     const headers = body === undefined ? {} : { 'content-type': 'application/jose+json' };
     const options = { method, headers, body, ca, signal, limitMs: requestTimeoutMs };
@@ -133,7 +133,7 @@ export class AcmeRequests {
       const remedy = isUntrusted
         ? '; name its root certificate in NODE_EXTRA_CA_CERTS of musterd on each server'
         : '';
-      throw new OrderError(
+      throw new AcmeError(
         `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`,
         {
           isTransient: !isUntrusted && !signal.aborted,
@@ -147,17 +147,17 @@ export class AcmeRequests {
   }
 }
 
-function tooSlow(retryAfterMs?: number): OrderError {
-  return new OrderError(`the CA needs more than ${orderTimeoutMs / 1000} s for the order`, {
+function tooSlow(retryAfterMs?: number): AcmeError {
+  return new AcmeError(`the CA needs more than ${orderTimeoutMs / 1000} s for the order`, {
     retryAfterMs,
   });
 }
 
 export function isAcmeProblem(error: unknown, type: string): boolean {
-  return error instanceof OrderError && error.facts.type === type;
+  return error instanceof AcmeError && error.facts.type === type;
 }
 
 export function locationHeaderOf({ headers: { location } }: Answer): string {
-  if (location === undefined) throw new OrderError("the CA's answer lacks the header Location");
+  if (location === undefined) throw new AcmeError("the CA's answer lacks the header Location");
   return location;
 }

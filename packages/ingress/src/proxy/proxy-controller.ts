@@ -4,13 +4,13 @@ import { messageOf, withTimeout } from '@muster/core';
 import { ProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 import { ProxyReporter } from './reporter.ts';
-import { StructureController } from './structure-controller.ts';
-import { TableController } from './table-controller.ts';
+import { ReloadController } from './reload-controller.ts';
+import { BackendController } from './backend-controller.ts';
 
 interface Loops {
   readonly state: ProxyState;
-  readonly tables: TableController;
-  readonly structure: StructureController;
+  readonly tables: BackendController;
+  readonly structure: ReloadController;
 }
 
 /** How long a start of the proxy waits for etcd's records before it uses the stored file. */
@@ -73,15 +73,15 @@ export class ProxyKeeper implements LocalProxy {
       throw new Error(
         state.problem ?? 'the proxy has no file yet, because the routes are not read from etcd',
       );
-    // Rewrite the file, which may be gone, or bind IPv6 after its loss. A full disk keeps the old
-    // one.
+    // Rewrite the file, because it may have been deleted, or may bind IPv6 on a machine that has
+    // lost it. If the disk is full, the proxy starts with the old file.
     await state
       .save()
       .catch((err: unknown) => this.#parts.log.warn({ err }, 'the proxy starts with its old file'));
     await tables.list(signal);
   }
 
-  /** Never rejects. HAProxy and its files stay when the signal aborts. */
+  /** Runs until the signal aborts, which leaves HAProxy and its files in place. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#parts;
     signal.addEventListener('abort', () => this.#wake?.(), { once: true });
@@ -122,10 +122,10 @@ export class ProxyKeeper implements LocalProxy {
     state.running = await parts.host.inspect().catch(() => null);
     state.unit = this.#unit;
     const reporter = new ProxyReporter(parts, state);
-    const tables: TableController = new TableController(parts, state, reporter, () =>
+    const tables: BackendController = new BackendController(parts, state, reporter, () =>
       structure.loop.kick(),
     );
-    const structure = new StructureController(parts, state, tables);
+    const structure = new ReloadController(parts, state, tables);
     const unsubscribe = [
       ...[agent, addresses, proxy.routes].map((each) => each.onChange(() => tables.loop.kick())),
       ...[credentials, proxy.routes, proxy.acme].map((each) =>
@@ -143,7 +143,7 @@ export class ProxyKeeper implements LocalProxy {
     await withTimeout(reporter.close(), provideMs, parts.clock, signal);
   }
 
-  /** Removes the records and then the files, which mark leftovers. True if etcd has responded. */
+  /** Deletes the proxy's etcd records, and then its files. Returns whether etcd has responded. */
   async #remove(signal: AbortSignal): Promise<boolean> {
     const { host, registry, clock } = this.#parts;
     const removed = registry.proxy.publish(null, new Map()).then(() => true);

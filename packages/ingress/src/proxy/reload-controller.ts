@@ -1,40 +1,44 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import type { Revision } from '@muster/core';
-import { requestHoldMs } from '../haproxy/tables.ts';
+import { backendWaitMs } from '../haproxy/tables.ts';
 import {
-  credentialsIn,
+  desiredProxyConfig,
   isDirectiveCredential,
-  structureRevision,
-  wantedStructure,
+  latestProxyRevision,
+  proxyCredentialsIn,
 } from '../haproxy/structure.ts';
-import { structureHash } from '../haproxy/config-file.ts';
+import { proxyConfigHash } from '../haproxy/config-file.ts';
 import type { ProxyStructure } from '../haproxy/config-file.ts';
-import { chooseStructure } from './choose-structure.ts';
-import type { StructureChoice, StructureRequest } from './choose-structure.ts';
+import { buildValidProxyConfig } from './build-valid-config.ts';
+import type { ProxyConfigRequest, ValidProxyConfig } from './build-valid-config.ts';
 import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
-import type { TableController } from './table-controller.ts';
+import type { BackendController } from './backend-controller.ts';
 
-/** Changes within this time share a reload. */
+/** A reload is delayed by this time, so that several changes are applied with one reload. */
 const collectMs = 5_000;
 const waitingMs = 500;
 const retryMs = 2_000;
-/** The idle interval. Even without a change in etcd, an operator's certificate can expire. */
+/** The interval between idle passes, which notice when an operator's certificate expires. */
 const restMs = 60_000;
-/** If HAProxy stays down for this long, its directives may be the cause, and may be replaced. */
+/** After HAProxy has been down for this long, its directives may be replaced without a reload. */
 const strandedMs = 30_000;
 
 /**
  * Writes hosts, paths, certificates and directives to HAProxy's file, and reloads HAProxy. New
  * directives wait until HAProxy runs, because only a reload proves that it can start with them.
  */
-export class StructureController {
+export class ReloadController {
   readonly loop: ReconcileLoop;
   readonly #parts: ProxyDependencies;
   readonly #state: ProxyState;
-  readonly #tables: TableController;
-  #last: { question: StructureRequest; choice: StructureChoice; at: number; round: number } | null =
-    null;
+  readonly #tables: BackendController;
+  #last: {
+    question: ProxyConfigRequest;
+    choice: ValidProxyConfig;
+    at: number;
+    round: number;
+  } | null = null;
   /** Counts the calls of `review`. */
   #round = 0;
   #finishedRound = -1;
@@ -43,7 +47,7 @@ export class StructureController {
   /** Set after a reload with several new directives has failed. They are then tried one by one. */
   #isCautious = false;
 
-  constructor(parts: ProxyDependencies, state: ProxyState, tables: TableController) {
+  constructor(parts: ProxyDependencies, state: ProxyState, tables: BackendController) {
     this.#parts = parts;
     this.#state = state;
     this.#tables = tables;
@@ -80,18 +84,18 @@ export class StructureController {
     const runs = await this.#endTrial();
     const records = state.records();
     if (typeof records === 'string') return retryMs;
-    const wanted = wantedStructure(records, state.stored.structure, clock.now());
+    const wanted = desiredProxyConfig(records, state.stored.structure, clock.now());
     const question = { wanted, runs, directives: this.#allowedDirectives(runs) };
     const choice = await this.#choose(question, signal);
     const { structure, refused, deferred, problem } = choice;
-    // The check takes time, in which HAProxy may have started with the old file.
+    // Start over if HAProxy has started with the old file while the new one was being checked.
     if (runs === null && (await host.inspect()) !== null) return waitingMs;
-    const needsReload = runs !== null && runs !== structureHash(structure);
+    const needsReload = runs !== null && runs !== proxyConfigHash(structure);
     if (needsReload && !(this.#mayReload(structure) && (await this.#reload(structure, signal)))) {
       this.#finishedRound = round;
       return waitingMs;
     }
-    const newest = Math.max(structureRevision(records), state.stored.revision);
+    const newest = Math.max(latestProxyRevision(records), state.stored.revision);
     const revision = Math.min(newest, ...deferred.map((value) => value.revision - 1));
     await this.#commit({ structure, refused }, revision);
     this.#finishedRound = round;
@@ -111,12 +115,12 @@ export class StructureController {
       if (trial !== null)
         await this.#state.save({
           trial: null,
-          structure: runs === structureHash(trial) ? trial : structure,
+          structure: runs === proxyConfigHash(trial) ? trial : structure,
         });
     }
   }
 
-  #allowedDirectives(runs: string | null): StructureRequest['directives'] {
+  #allowedDirectives(runs: string | null): ProxyConfigRequest['directives'] {
     const { unit, stored } = this.#state;
     const now = this.#parts.clock.monotonic();
     this.#downSince = runs === null && unit?.isLaunched ? (this.#downSince ?? now) : null;
@@ -125,7 +129,7 @@ export class StructureController {
     return isStranded && stored.structure.directives.length > 0 ? 'all' : 'none';
   }
 
-  async #choose(question: StructureRequest, signal: AbortSignal): Promise<StructureChoice> {
+  async #choose(question: ProxyConfigRequest, signal: AbortSignal): Promise<ValidProxyConfig> {
     const { clock } = this.#parts;
     const [last, round] = [this.#last, this.#round];
     if (last?.round === round && isDeepStrictEqual(last.question, question)) {
@@ -134,7 +138,7 @@ export class StructureController {
         problem !== null || (deferred.length > 0 && question.directives !== 'none');
       if (!mayGetMore || clock.monotonic() - last.at < retryMs) return last.choice;
     }
-    const choice = await chooseStructure(this.#parts, question, this.#state.stored, signal);
+    const choice = await buildValidProxyConfig(this.#parts, question, this.#state.stored, signal);
     this.#last = { question, choice, round, at: clock.monotonic() };
     return choice;
   }
@@ -147,8 +151,8 @@ export class StructureController {
     if (unit?.isLeaving) return false;
     if (stored.structure.isPartial) return true;
     const waitMs = losesPath(stored.structure, next) ? 0 : collectMs;
-    // Delay the reload while requests are held: the old worker would learn of no new server.
-    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? requestHoldMs : 0);
+    // Delay the reload while requests wait for a backend: the old process would never get one.
+    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? backendWaitMs : 0);
   }
 
   /** Reloads HAProxy with the structure. On failure it restores the old file and returns false. */
@@ -166,7 +170,7 @@ export class StructureController {
       await this.#endTrial();
       throw error;
     });
-    const hash = structureHash(trial);
+    const hash = proxyConfigHash(trial);
     if (message === null && (await this.#comesToRun(hash, signal))) {
       log.info({ hash, hosts: trial.hosts.length }, 'the proxy was reloaded');
       return true;
@@ -191,7 +195,7 @@ export class StructureController {
 
   async #blame(trial: ProxyStructure, message: string): Promise<void> {
     const { structure, refused } = this.#state.stored;
-    const [before, after] = [credentialsIn(structure), credentialsIn(trial)];
+    const [before, after] = [proxyCredentialsIn(structure), proxyCredentialsIn(trial)];
     const [credential, ...others] = [...new Set([...before.keys(), ...after.keys()])].filter(
       (name) => isDirectiveCredential(name) && before.get(name)?.text !== after.get(name)?.text,
     );
@@ -208,7 +212,7 @@ export class StructureController {
   }
 
   async #commit(
-    { structure, refused }: Pick<StructureChoice, 'structure' | 'refused'>,
+    { structure, refused }: Pick<ValidProxyConfig, 'structure' | 'refused'>,
     revision: Revision,
   ): Promise<void> {
     const { host, log } = this.#parts;
@@ -223,7 +227,7 @@ export class StructureController {
   }
 }
 
-/** Whether a host loses a path. That is urgent, as the path captures requests until the reload. */
+/** Whether a path is removed. That needs a reload at once, as the path still captures requests. */
 function losesPath(present: ProxyStructure, next: ProxyStructure): boolean {
   const kept = new Map(next.hosts.map(({ host, paths }) => [host, paths.map(({ path }) => path)]));
   return present.hosts.some(({ host, paths }) =>

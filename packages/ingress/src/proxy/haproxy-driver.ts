@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
-import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
+import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyStructure } from '../haproxy/config-file.ts';
 
 export interface RefusedCredential {
@@ -15,9 +15,9 @@ export interface StoredProxy {
   readonly structure: ProxyStructure;
   /** A new structure that has passed the check, but is not yet confirmed by a successful reload. */
   readonly trial: ProxyStructure | null;
-  readonly tables: ProxyTables;
+  readonly tables: BackendTables;
   /** Servers that have left the tables, and may still have open requests. */
-  readonly draining: readonly ProxyServer[];
+  readonly draining: readonly BackendServer[];
   /** The etcd revision up to which routes and credentials are loaded, as in `ProxyReport`. */
   readonly revision: Revision;
   readonly refused: readonly RefusedCredential[];
@@ -41,7 +41,7 @@ export interface ProxyHost {
   reload(signal: AbortSignal): Promise<string | null>;
   /** Returns HAProxy's state, or null if it is not listening. Throws if HAProxy hangs. */
   inspect(): Promise<RunningProxy | null>;
-  /** A command that HAProxy refuses is no error: `inspect` shows the effect. */
+  /** Sends admin commands. It does not throw if HAProxy rejects one, so check with `inspect`. */
   send(commands: readonly ProxyCommand[]): Promise<void>;
   /** Returns each address, as `IP:PORT`, to which any HAProxy worker has a connection. */
   connections(): Promise<ReadonlySet<string>>;

@@ -1,28 +1,28 @@
 import { messageOf, withTimeout } from '@muster/core';
 import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
-import { certificateFile, structureHash } from '../haproxy/config-file.ts';
+import { certificateFile, proxyConfigHash } from '../haproxy/config-file.ts';
 import {
-  credentialsIn,
+  buildProxyStructure,
   isDirectiveCredential,
-  structureWithCredentials,
+  proxyCredentialsIn,
 } from '../haproxy/structure.ts';
-import type { WantedStructure } from '../haproxy/structure.ts';
-import type { RefusedCredential, StoredProxy } from './proxy-host.ts';
+import type { DesiredProxyConfig } from '../haproxy/structure.ts';
+import type { RefusedCredential, StoredProxy } from './haproxy-driver.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 
-export interface StructureRequest {
-  readonly wanted: WantedStructure;
-  /** How many directives may change. */
+export interface ProxyConfigRequest {
+  readonly wanted: DesiredProxyConfig;
+  /** How many credentials with HAProxy directives may change in this pass. */
   readonly directives: 'none' | 'one' | 'all';
   /** The hash of the structure that HAProxy is running with, which therefore needs no check. */
   readonly runs: string | null;
 }
 
-export interface StructureChoice {
+export interface ValidProxyConfig {
   /** A structure that has passed `haproxy -c`, and whose certificates are on disk. */
   readonly structure: ProxyStructure;
   readonly refused: readonly RefusedCredential[];
-  /** The wanted credentials that are neither in the structure nor rejected. */
+  /** The credentials that are left for a later pass: neither applied nor rejected yet. */
   readonly deferred: readonly ProxyCredential[];
   /** Why a credential could not be fetched, or null. */
   readonly problem: string | null;
@@ -31,18 +31,18 @@ export interface StructureChoice {
 const fetchesAtOnce = 8;
 const fetchTimeoutMs = 15_000;
 
-/** Returns as much of the wanted structure as can be fetched, and as HAProxy's check accepts. */
-export async function chooseStructure(
+/** Builds the configuration from all wanted credentials that can be fetched and pass the check. */
+export async function buildValidProxyConfig(
   parts: ProxyDependencies,
-  question: StructureRequest,
+  question: ProxyConfigRequest,
   stored: StoredProxy,
   signal: AbortSignal,
-): Promise<StructureChoice> {
+): Promise<ValidProxyConfig> {
   const { wanted, directives, runs } = question;
   const onDisk = await parts.host.certificates();
-  const wants = credentialsIn(wanted);
+  const wants = proxyCredentialsIn(wanted);
   const has = new Map(
-    [...credentialsIn(stored.structure)].filter(
+    [...proxyCredentialsIn(stored.structure)].filter(
       ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFile(value)),
     ),
   );
@@ -60,8 +60,8 @@ export async function chooseStructure(
       changes.push([name, null]);
   const verdicts = new Map<string | null, string | null>([[runs, null]]);
   const admission = new ValueAdmission(has, async (values) => {
-    const candidate = structureWithCredentials(wanted, stored.structure, values);
-    const hash = structureHash(candidate);
+    const candidate = buildProxyStructure(wanted, stored.structure, values);
+    const hash = proxyConfigHash(candidate);
     if (!verdicts.has(hash)) verdicts.set(hash, await parts.host.check(candidate, signal));
     return verdicts.get(hash) ?? null;
   });
@@ -77,7 +77,7 @@ export async function chooseStructure(
   );
   const isPartial = stored.structure.isPartial && deferred.length > 0;
   const structure = {
-    ...structureWithCredentials(wanted, stored.structure, admission.values),
+    ...buildProxyStructure(wanted, stored.structure, admission.values),
     isPartial,
   };
   return { structure, refused, deferred, problem };
@@ -86,7 +86,7 @@ export async function chooseStructure(
 async function admit(
   admission: ValueAdmission,
   changes: readonly ValueChange[],
-  directives: StructureRequest['directives'],
+  directives: ProxyConfigRequest['directives'],
 ): Promise<void> {
   const single =
     directives === 'one' ? changes.filter(([name]) => isDirectiveCredential(name)) : [];
@@ -104,7 +104,7 @@ async function admit(
   }
   for (const change of single) {
     if ((await admission.take([change])) !== null) continue;
-    // The directives rejected so far may only have needed this one, so they are tried again later.
+    // Directives that were rejected may depend on the one just accepted, so retry them later.
     for (const [name] of single) admission.refused.delete(name);
     return;
   }
@@ -150,7 +150,7 @@ type ValueChange = readonly [name: string, value: ProxyCredential | null];
 
 type Values = ReadonlyMap<string, ProxyCredential>;
 
-/** The most rejected changes among which to search for a set that is valid only as a whole. */
+/** If more changes than this are rejected, no search is made for a set that is valid together. */
 const maxEntangled = 8;
 
 /** Finds the changes that HAProxy accepts by trial, as its errors do not name the credential. */

@@ -1,10 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
-import { backendServerName, holdServerName, planTables, requestHoldMs } from '../haproxy/tables.ts';
-import { tableCommands } from '../haproxy/commands.ts';
-import { withRemovedPathTables } from '../haproxy/renamed-backends.ts';
+import {
+  backendServerName,
+  backendWaitMs,
+  dummyServerName,
+  planBackendTables,
+} from '../haproxy/tables.ts';
+import { commandsToSyncServers } from '../haproxy/commands.ts';
+import { addTablesForRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
-import type { ProxyServer, ProxyTables } from '../haproxy/tables.ts';
+import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
 import { ReachabilityProber } from './reachability.ts';
 import type { ProxyReporter } from './reporter.ts';
@@ -14,7 +19,7 @@ const pollMs = 250;
 const troubleMs = 1_000;
 /** The idle poll interval. Polling never stops, because others may restart or reload HAProxy. */
 const restMs = 5_000;
-/** A change takes two rounds of commands, and two more if a new worker comes in between. */
+/** Limits the command batches per pass: two for a change, and two more if a reload intervenes. */
 const maxRounds = 4;
 
 /**
@@ -22,19 +27,19 @@ const maxRounds = 4;
  * reports the ports in use. It never waits for a fetch, check or reload. Without etcd it changes
  * nothing.
  */
-export class TableController {
+export class BackendController {
   readonly loop: ReconcileLoop;
   readonly #parts: ProxyDependencies;
   readonly #state: ProxyState;
   readonly #reporter: ProxyReporter;
   readonly #reachability: ReachabilityProber | undefined;
   /** The desired tables. They are newer than the file while the file cannot be written. */
-  #tables: ProxyTables;
+  #tables: BackendTables;
   /** The servers whose ports are reported to etcd as in use, by `keyOf`. */
-  readonly #listed: Map<string, ProxyServer>;
+  readonly #listed: Map<string, BackendServer>;
   /** Since when each reported server has had no connection, by `keyOf`. */
   #unusedSince = new Map<string, number>();
-  /** Since when each backend without servers has been holding requests. */
+  /** Maps each backend without servers to the time since which its requests have been waiting. */
   #holdingSince = new Map<string, number>();
 
   /** @param onWorker - called when HAProxy has started, stopped or loaded another structure */
@@ -70,11 +75,11 @@ export class TableController {
     return [...(this.#state.running?.backends ?? [])].some(
       ([backend, servers]) =>
         this.#holdingSince.has(backend) ||
-        [...servers].every(([name, isEnabled]) => isEnabled === (name === holdServerName)),
+        [...servers].every(([name, isEnabled]) => isEnabled === (name === dummyServerName)),
     );
   }
 
-  /** Returns whether the records are known to ask for other tables than those in the file. */
+  /** Whether the backend servers in HAProxy's file differ from the address records in etcd. */
   isStale(): boolean {
     return !isDeepStrictEqual(this.#plan(), this.#state.stored.tables);
   }
@@ -97,7 +102,7 @@ export class TableController {
       const draining = [...this.#listed].flatMap(([key, server]) => (used.has(key) ? [] : server));
       return this.#state.save({ tables: this.#tables, draining });
     };
-    // A full disk must not keep requests from the new copies.
+    // Go on if the file cannot be written, so that new copies get requests despite a full disk.
     await save().catch(note);
     const wasReloading = this.#state.stored.trial !== null;
     await this.#command().catch(note);
@@ -115,27 +120,27 @@ export class TableController {
     return this.#reporter.isBehind || this.#holdingSince.size > 0 ? troubleMs : restMs;
   }
 
-  #plan(): ProxyTables {
+  #plan(): BackendTables {
     const records = this.#state.records();
     if (typeof records === 'string') return this.#tables;
     const now = this.#parts.clock.monotonic();
-    const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= requestHoldMs);
-    const planned = planTables(
+    const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= backendWaitMs);
+    const planned = planBackendTables(
       records.addresses,
       this.#tables,
       new Set(overdue.map(([backend]) => backend)),
     );
     const { structure, trial } = this.#state.stored;
-    const tables = withRemovedPathTables(planned, this.#tables, structure, records);
+    const tables = addTablesForRemovedPaths(planned, this.#tables, structure, records);
     if (trial === null) return tables;
-    // Keep the last servers during a reload, or held requests would be stuck in the old worker.
+    // Do not empty a backend during a reload, or waiting requests would stay in the old process.
     const emptied = Object.entries(this.#tables).filter(
       ([backend, { servers }]) => servers.length > 0 && tables[backend]?.servers.length === 0,
     );
     return { ...tables, ...Object.fromEntries(emptied) };
   }
 
-  #adopt(tables: ProxyTables): void {
+  #adopt(tables: BackendTables): void {
     const now = this.#parts.clock.monotonic();
     this.#tables = tables;
     this.#holdingSince = new Map(
@@ -165,7 +170,7 @@ export class TableController {
   }
 
   #commandsFor(running: RunningProxy): ProxyCommand[] {
-    const commands = tableCommands(this.#tables, running);
+    const commands = commandsToSyncServers(this.#tables, running);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     return isLeaving === running.isLeaving
       ? commands
@@ -173,12 +178,12 @@ export class TableController {
   }
 
   /** Stops reporting servers that are in no table and had no connection in two polls in a row. */
-  async #release(used: ReadonlyMap<string, ProxyServer>, wasReloading: boolean): Promise<void> {
+  async #release(used: ReadonlyMap<string, BackendServer>, wasReloading: boolean): Promise<void> {
     const { host, clock } = this.#parts;
     const { running, unit, stored } = this.#state;
     const before = this.#unusedSince;
     this.#unusedSince = new Map();
-    // A worker that starts or stops cannot be asked, and may have an older table.
+    // Release nothing while HAProxy starts, stops or reloads: it may still use older servers.
     const isUnsure = wasReloading || (running === null && unit?.hasProcesses !== false);
     if (isUnsure || this.#listed.size === used.size) return;
     const busy = new Set(await host.connections());
@@ -195,11 +200,11 @@ export class TableController {
   }
 }
 
-function keyOf({ machine, ip, port }: ProxyServer): string {
+function keyOf({ machine, ip, port }: BackendServer): string {
   return `${machine} ${ip} ${port}`;
 }
 
-function serversIn(tables: ProxyTables): Map<string, ProxyServer> {
+function serversIn(tables: BackendTables): Map<string, BackendServer> {
   const all = Object.values(tables).flatMap(({ servers }) => servers);
   return new Map(all.map((server) => [keyOf(server), server]));
 }

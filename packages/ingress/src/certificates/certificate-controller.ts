@@ -11,15 +11,15 @@ import { isHeld } from '@muster/core/recovery';
 import { findProxy, proxyCredentials } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
-import { OrderError } from './issuers.ts';
-import type { Issuers, OrderRequest } from './issuers.ts';
+import { AcmeError } from './issuers.ts';
+import type { AcmeOrderRequest, Issuers } from './issuers.ts';
 import {
+  orderAfterChallengeFixed,
   orderAfterFailure,
-  orderAfterPathFixed,
   orderBeforeAttempt,
-  routeForOutcome,
+  routeToStoreOutcome,
 } from './orders.ts';
-import type { OrderAttempt, OrderOutcome } from './orders.ts';
+import type { IssuanceAttempt, IssuanceOutcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
 
 interface ControllerOptions {
@@ -48,7 +48,7 @@ const maxProbes = 20;
  */
 export class CertificateKeeper {
   readonly #options: ControllerOptions;
-  readonly #outcomes = new Set<OrderOutcome>();
+  readonly #outcomes = new Set<IssuanceOutcome>();
   /** When the ACME challenge path of each host was last probed, in boot-clock ms. */
   readonly #probedAt = new Map<string, number>();
   #isOrdering = false;
@@ -93,20 +93,20 @@ export class CertificateKeeper {
     ending.unlink();
   }
 
-  /** Does the most urgent pending task. Returns whether it has tried to write to etcd. */
+  /** Stores an outcome or starts the most urgent order. True if it tried to write to etcd. */
   async #step(access: Access, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
     const proxy = isHeld(snapshot.restore) ? null : this.#findProxy(snapshot);
     if (proxy === null) return false;
     for (const outcome of this.#outcomes) {
-      const route = routeForOutcome(outcome, snapshot, proxy.certificates);
+      const route = routeToStoreOutcome(outcome, snapshot, proxy.certificates);
       if (route === null || (await this.#store(access, outcome, route)))
         this.#outcomes.delete(outcome);
       if (route !== null) return true;
     }
     const plan = planCertificates(snapshot, proxy, clock.now());
     const [[correction], [internal], [next]] = [plan.corrections, plan.internal, plan.orders];
-    const attempt = (route: RouteHost, source: string): OrderAttempt => ({
+    const attempt = (route: RouteHost, source: string): IssuanceAttempt => ({
       route,
       source,
       begun: orderBeforeAttempt(route.order, source, clock.now()),
@@ -129,10 +129,10 @@ export class CertificateKeeper {
     return proxy;
   }
 
-  /** Issues from the internal CA. That has no rate limit, so no retry time is stored beforehand. */
-  async #issueInternal(access: Access, attempt: OrderAttempt): Promise<void> {
+  /** Issues a certificate from the internal CA, which has no rate limit and needs no backoff. */
+  async #issueInternal(access: Access, attempt: IssuanceAttempt): Promise<void> {
     const { issuers } = this.#options;
-    let outcome: OrderOutcome;
+    let outcome: IssuanceOutcome;
     try {
       const authority = await access.leadership.certificates.authority(() =>
         issuers.createAuthority(),
@@ -156,7 +156,7 @@ export class CertificateKeeper {
     return null;
   }
 
-  async #begin(access: Access, attempt: OrderAttempt): Promise<void> {
+  async #begin(access: Access, attempt: IssuanceAttempt): Promise<void> {
     const { route, source: directory, begun } = attempt;
     const accountKey = await this.#publishAccount(access, directory).catch(
       async (error: unknown) => {
@@ -173,11 +173,11 @@ export class CertificateKeeper {
     });
   }
 
-  async #order(attempt: OrderAttempt, request: OrderRequest): Promise<OrderOutcome> {
+  async #order(attempt: IssuanceAttempt, request: AcmeOrderRequest): Promise<IssuanceOutcome> {
     const { issuers, clock, log, stopSignal } = this.#options;
     const { host, accountKey } = request;
     log.info({ host, source: attempt.source }, 'ordering a certificate');
-    // Order even if the probe fails, because only the leader may be unable to reach the host.
+    // Order even if the challenge probe fails: the CA may reach a host that this machine cannot.
     const answers =
       attempt.route.order?.challengePath === 'mended' ||
       issuers.answersChallenge(host, issuers.thumbprintOf(accountKey), stopSignal);
@@ -190,20 +190,20 @@ export class CertificateKeeper {
   }
 
   /** Turns a local error, such as a damaged key, into a failed outcome. Rethrows etcd outages. */
-  #ownFailure(attempt: OrderAttempt, error: unknown): OrderOutcome {
+  #ownFailure(attempt: IssuanceAttempt, error: unknown): IssuanceOutcome {
     if (error instanceof StoreUnavailableError && !isPermissionDenied(error)) throw error;
     return this.#failure(attempt, error, false);
   }
 
-  #failure(attempt: OrderAttempt, error: unknown, isPathBroken: boolean): OrderOutcome {
-    const retryAfterMs = error instanceof OrderError ? error.facts.retryAfterMs : undefined;
+  #failure(attempt: IssuanceAttempt, error: unknown, isPathBroken: boolean): IssuanceOutcome {
+    const retryAfterMs = error instanceof AcmeError ? error.facts.retryAfterMs : undefined;
     const failure = { message: messageOf(error), retryAfterMs, isPathBroken };
     const order = orderAfterFailure(attempt.begun, failure, this.#options.clock.now());
     return { ...attempt, type: 'failed', order };
   }
 
   /** Stores an outcome in etcd. Returns false if the route's record or the leader has changed. */
-  async #store(access: Access, outcome: OrderOutcome, route: RouteHost): Promise<boolean> {
+  async #store(access: Access, outcome: IssuanceOutcome, route: RouteHost): Promise<boolean> {
     const { clock, log } = this.#options;
     const { host } = route;
     const { source } = outcome;
@@ -242,7 +242,7 @@ export class CertificateKeeper {
       const { host, order } = route;
       this.#probedAt.set(host, now);
       if (!order || !(await issuers.answersChallenge(host, thumbprint, signal))) return false;
-      return writeRoute(access, { ...route, order: orderAfterPathFixed(order, clock.now()) });
+      return writeRoute(access, { ...route, order: orderAfterChallengeFixed(order, clock.now()) });
     });
     return (await Promise.all(probes)).includes(true);
   }

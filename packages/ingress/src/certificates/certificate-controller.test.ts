@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { CertificateCluster, dayMs, directory } from '../testing/certificate-cluster.ts';
-import { OrderError } from './issuers.ts';
+import { AcmeError } from './issuers.ts';
 
 const minuteMs = 60_000;
 const host = 'shop.example';
@@ -14,7 +14,7 @@ async function open(): Promise<void> {
 }
 
 function refuse(): never {
-  throw new OrderError('no such\nhost \u001b[2J');
+  throw new AcmeError('no such\nhost \u001b[2J');
 }
 
 beforeEach(open);
@@ -165,7 +165,7 @@ test('only another CA ends a pause for which the CA has asked', async () => {
   await cluster.later();
   cluster.pathWorks = () => false;
   cluster.answer = () => {
-    throw new OrderError('too many', { retryAfterMs: 2 * dayMs });
+    throw new AcmeError('too many', { retryAfterMs: 2 * dayMs });
   };
   await cluster.setProxy(directory);
   await cluster.later();

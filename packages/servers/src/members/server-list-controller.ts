@@ -6,10 +6,10 @@ import { processLeaveRequests } from './departures.ts';
 import { LocalEtcd } from './local-etcd.ts';
 import { EtcdMemberReconciler } from './member-changes.ts';
 import { reconcileOwnEtcdMember } from './own-member.ts';
-import { endpointAddresses, memberOf } from './plan-members.ts';
+import { etcdEndpointAddresses, findEtcdMember } from './plan-members.ts';
 import { WorkerPermissionUpdater } from './worker-permissions.ts';
 
-interface RosterLoopOptions extends MemberReconcilerOptions {
+interface ServerListOptions extends MemberReconcilerOptions {
   readonly state: string;
   /** Is called whenever etcd denies this machine access, or the machine is being removed. */
   readonly onDenied: () => void;
@@ -25,8 +25,8 @@ const busyPasses = 120;
  * Watches the roster, which is the list of servers in etcd. From it every machine learns etcd's
  * endpoints, a server whether to start its own etcd, and the leader which members to add or remove.
  */
-export class RosterLoop {
-  readonly #options: RosterLoopOptions;
+export class ServerListController {
+  readonly #options: ServerListOptions;
   readonly #loop: ReconcileLoop;
   readonly #changes: EtcdMemberReconciler;
   readonly #workerRoles: WorkerPermissionUpdater;
@@ -35,7 +35,7 @@ export class RosterLoop {
   #followedRevision = 0;
   #servers: readonly string[] | null = null;
 
-  constructor(options: RosterLoopOptions) {
+  constructor(options: ServerListOptions) {
     const { clock, log } = options;
     this.#options = options;
     this.#changes = new EtcdMemberReconciler(options);
@@ -93,8 +93,8 @@ export class RosterLoop {
     const { admin, onServers } = this.#options;
     const members = await admin.members.list();
     // After a restore, the list names servers that are no members any more.
-    const addresses = endpointAddresses(
-      servers.filter((each) => memberOf(each, members) !== undefined),
+    const addresses = etcdEndpointAddresses(
+      servers.filter((each) => findEtcdMember(each, members) !== undefined),
     );
     if (addresses.length > 0) await onServers(addresses.toSorted());
     this.#followedRevision = modRevision;

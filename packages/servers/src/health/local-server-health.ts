@@ -7,7 +7,7 @@ import type { ReportedHealth, ServerHealth } from '@muster/core/recovery';
 export type MeasuredHealth = Omit<ServerHealth, keyof ReportedHealth>;
 
 /** Collects what the loops of musterd know about the health of this server. */
-export class OwnHealth {
+export class LocalServerHealth {
   readonly #changed = new Listeners();
   #reported: ReportedHealth = {};
   #measured: MeasuredHealth | null = null;

@@ -12,18 +12,18 @@ import { readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
 import type { Membership, StoreIdentityFile } from '@muster/host';
 import { hostOf } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import type { OwnHealth } from '../health/own-health.ts';
+import type { LocalServerHealth } from '../health/local-server-health.ts';
 import type { Admission } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
 import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
-import { NoticeFollower } from './follow-notices.ts';
-import { addressesOf, KnownMachines } from './known-machines.ts';
+import { RestoreNoticeHandler } from './follow-notices.ts';
+import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
 import { verifyNoticeWithLocalCa } from './notice-files.ts';
-import { NoticeSender } from './notice-sender.ts';
+import { RestoreNoticeSender } from './notice-sender.ts';
 import { NoticeRoundRunner } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';
 
-export interface NoticesOptions {
+export interface RestoreNoticeOptions {
   readonly state: string;
   readonly runtime: string;
   readonly bootId: string;
@@ -32,7 +32,7 @@ export interface NoticesOptions {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
   readonly admission: Admission;
-  readonly health: OwnHealth;
+  readonly health: LocalServerHealth;
   readonly clock: Clock;
   readonly log: Log;
   readonly restart: () => void;
@@ -47,23 +47,22 @@ interface MemberHooks {
 
 const tickMs = 2000;
 const roundMs = 10_000;
-/** The machines are not polled again when etcd comes back if their responses are this recent. */
+/** How long the result of a poll for a restore is cached, for example when etcd comes back. */
 const pollCacheMs = 3000;
 const statusTimeoutMs = 1000;
 
 /**
  * Handles restore notices, the signed messages that tell machines of a restored cluster or of new
  * servers. Every machine receives and follows them, and a server also polls for them and sends
- * them. With an operator's own etcd there are no notices, and this class only reports the store's
- * state.
+ * them. With an external etcd there are no notices, and this class only reports the store's state.
  */
-export class MachineNotices implements LocalStore {
-  readonly #options: NoticesOptions;
+export class RestoreNoticeService implements LocalStore {
+  readonly #options: RestoreNoticeOptions;
   readonly #isServer: boolean;
   readonly #watch: StoreLivenessTracker;
-  readonly #follower: NoticeFollower;
-  readonly #machines: KnownMachines;
-  readonly #sender: NoticeSender;
+  readonly #follower: RestoreNoticeHandler;
+  readonly #machines: MachineAddressFile;
+  readonly #sender: RestoreNoticeSender;
   readonly #lastContact: LastStoreContactFile;
   #hooks: MemberHooks | null = null;
   #holders: HolderView | null = null;
@@ -76,15 +75,15 @@ export class MachineNotices implements LocalStore {
   #hasStoppedEtcd = false;
   readonly #isRestart: Promise<void>;
 
-  constructor(options: NoticesOptions) {
+  constructor(options: RestoreNoticeOptions) {
     const { state, membership, registry, clock } = options;
     this.#options = options;
     this.#isServer = membership.role === 'server' && membership.etcd === null;
     this.#watch = new StoreLivenessTracker(clock);
-    this.#machines = new KnownMachines(state);
-    this.#sender = new NoticeSender(clock);
+    this.#machines = new MachineAddressFile(state);
+    this.#sender = new RestoreNoticeSender(clock);
     this.#lastContact = new LastStoreContactFile(options.runtime, options.bootId);
-    this.#follower = new NoticeFollower({
+    this.#follower = new RestoreNoticeHandler({
       ...options,
       known: () => registry.identity.known(),
       useServers: async (servers) => this.#hooks?.useServers(servers),
@@ -152,7 +151,7 @@ export class MachineNotices implements LocalStore {
       revision,
       isStoreWorking: this.#storeState() === 'works',
       servers: admin.store.endpoints.map(hostOf),
-      machines: this.#isServer ? await this.#machines.load() : addressesOf(holders),
+      machines: this.#isServer ? await this.#machines.load() : lastKnownAddresses(holders),
       health: health.current(),
       data,
     };
@@ -189,7 +188,7 @@ export class MachineNotices implements LocalStore {
     const { registry } = this.#options;
     this.#watch.tick();
     if (this.refusal !== null) return this.#stopEtcd();
-    // A registered machine hears from etcd anyway, and a failed probe would count as an outage.
+    // Probe rarely: lease renewals show that etcd works, and a failed probe counts as an outage.
     const isQuiet = registry.agent.session() === null;
     const isHeld = (await registry.identity.known())?.actedOn !== undefined;
     const isDue = this.#watch.state() === 'works' && (isHeld || this.#storeState() === 'unsure');
@@ -269,10 +268,10 @@ export class MachineNotices implements LocalStore {
     if (reason === null) return;
     this.#hooks?.forbidOfflineStart(reason);
     if (admission.refusal === reason) return;
-    // The refusal also makes this musterd give up its leadership.
+    // A refused musterd also gives up its leadership.
     admission.refuse(reason);
     log.error({}, reason);
-    // The verification calls `objection` and fails, after which the agent does nothing.
+    // Force a check of the store's identity. `objection` now fails it, which halts the agent.
     registry.identity.verify().catch(() => undefined);
     for (const loop of this.#loops) loop.kick();
   }
