@@ -13,10 +13,8 @@ export function createCertificateIssuers(clock: Clock): Issuers {
     issueInternal: async (authority, host) => {
       const key = createKey();
       const subject = { publicKey: publicKeyOf(key), host };
-      return checkCertificateChain(await issueForHost(authority, subject, clock.now()), {
-        key,
-        host,
-      });
+      const chain = await issueForHost(authority, subject, clock.now());
+      return checkCertificateChain(chain, { key, host });
     },
     createAccountKey: createKey,
     thumbprintOf,

@@ -34,11 +34,11 @@ const fetchTimeoutMs = 15_000;
 /** Builds the configuration from all wanted credentials that can be fetched and pass the check. */
 export async function buildValidProxyConfig(
   parts: ProxyDependencies,
-  question: ProxyConfigRequest,
+  request: ProxyConfigRequest,
   stored: StoredProxy,
   signal: AbortSignal,
 ): Promise<ValidProxyConfig> {
-  const { wanted, directives, runs } = question;
+  const { wanted, directives, runs } = request;
   const onDisk = await parts.host.certificates();
   const wants = proxyCredentialsIn(wanted);
   const has = new Map(

@@ -34,7 +34,7 @@ export class ReloadController {
   readonly #state: ProxyState;
   readonly #tables: BackendController;
   #last: {
-    question: ProxyConfigRequest;
+    request: ProxyConfigRequest;
     choice: ValidProxyConfig;
     at: number;
     round: number;
@@ -85,8 +85,8 @@ export class ReloadController {
     const records = state.records();
     if (typeof records === 'string') return retryMs;
     const wanted = desiredProxyConfig(records, state.stored.structure, clock.now());
-    const question = { wanted, runs, directives: this.#allowedDirectives(runs) };
-    const choice = await this.#choose(question, signal);
+    const request = { wanted, runs, directives: this.#allowedDirectives(runs) };
+    const choice = await this.#choose(request, signal);
     const { structure, refused, deferred, problem } = choice;
     // Start over if HAProxy has started with the old file while the new one was being checked.
     if (runs === null && (await host.inspect()) !== null) return waitingMs;
@@ -129,17 +129,16 @@ export class ReloadController {
     return isStranded && stored.structure.directives.length > 0 ? 'all' : 'none';
   }
 
-  async #choose(question: ProxyConfigRequest, signal: AbortSignal): Promise<ValidProxyConfig> {
+  async #choose(request: ProxyConfigRequest, signal: AbortSignal): Promise<ValidProxyConfig> {
     const { clock } = this.#parts;
     const [last, round] = [this.#last, this.#round];
-    if (last?.round === round && isDeepStrictEqual(last.question, question)) {
+    if (last?.round === round && isDeepStrictEqual(last.request, request)) {
       const { problem, deferred } = last.choice;
-      const mayGetMore =
-        problem !== null || (deferred.length > 0 && question.directives !== 'none');
+      const mayGetMore = problem !== null || (deferred.length > 0 && request.directives !== 'none');
       if (!mayGetMore || clock.monotonic() - last.at < retryMs) return last.choice;
     }
-    const choice = await buildValidProxyConfig(this.#parts, question, this.#state.stored, signal);
-    this.#last = { question, choice, round, at: clock.monotonic() };
+    const choice = await buildValidProxyConfig(this.#parts, request, this.#state.stored, signal);
+    this.#last = { request, choice, round, at: clock.monotonic() };
     return choice;
   }
 

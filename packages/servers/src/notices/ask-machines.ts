@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { PeerCertificate } from 'node:tls';
 import type { TlsMaterial } from '@muster/api';
-import { ApiError, createApiClient } from '@muster/client';
+import { ApiError, createApiClient, isTooOld } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { forEachLimited, generationOf, linkSignals, parseRecord } from '@muster/core';
 import type { Fields, MachineRole } from '@muster/core';
@@ -71,7 +71,7 @@ export async function fetchStoreReport(
     const parsed = parseRecord(text, (f) => readReport(f, known, options.tls.ca));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch (error) {
-    const isRefused = error instanceof ApiError && [403, 404, 503].includes(error.status);
+    const isRefused = error instanceof ApiError && (isTooOld(error) || error.status === 503);
     return isRefused || (callee !== undefined && signal.aborted) ? 'older' : null;
   } finally {
     unlink();

@@ -49,10 +49,8 @@ export class RestoreNoticeHandler {
   async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: VerifiedNotice | null }> {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
-      const [own, mark] = [
-        await restoreNoticeFile(state).load(),
-        await stepDownMarkerFile(state).load(),
-      ];
+      const own = await restoreNoticeFile(state).load();
+      const mark = await stepDownMarkerFile(state).load();
       // A concurrent call may have loaded the files first, and a newer notice may have come since.
       this.#own ??= own;
       this.#steppedDownFor ??= mark;

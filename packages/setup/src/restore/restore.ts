@@ -92,11 +92,8 @@ async function fromBackup(
   await close();
   const trees = unpacked.trees.map(({ digest }) => digest);
   say(backupHeadline(saved, unpacked, now));
-  for (const line of [
-    ...describeBackupContents(saved, unpacked),
-    ...missingTreesWarning(saved, trees),
-  ])
-    say(line);
+  for (const line of describeBackupContents(saved, unpacked)) say(line);
+  for (const line of missingTreesWarning(saved, trees)) say(line);
   say('The backup is whole. Nothing was changed.');
 }
 
@@ -117,11 +114,8 @@ async function fromOwnData(
     const options = { certificates: state, prefix, servers, others, state, membership };
     const survey = await surveyCluster(options);
     const ownRevision = survey.reports.get(server.address)?.data?.revision ?? null;
-    return evaluateRestoreOrThrow(
-      survey,
-      { self: server, fileHash: null, isForced, ownRevision },
-      [],
-    );
+    const attempt = { self: server, fileHash: null, isForced, ownRevision };
+    return evaluateRestoreOrThrow(survey, attempt, []);
   };
   const first = await evaluate();
   if (first.verdict.type === 'done') return;

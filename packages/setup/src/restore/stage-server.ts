@@ -77,11 +77,8 @@ export async function stageNewServer(
 
       step('making this machine the only server');
       const machines = withReportedAddresses(known, last.survey, server);
-      const lockedOut = workersTooOldForRestore(
-        saved,
-        machines,
-        new Set(last.survey.reports.keys()),
-      );
+      const responding = new Set(last.survey.reports.keys());
+      const lockedOut = workersTooOldForRestore(saved, machines, responding);
       const fileHash = backup?.fileHash ?? null;
       const facts = { id: staged.id, fileHash, firstRevision, savedAt, at: clock.now(), isForced };
       const record = { ...facts, server: server.id, machines, hold: 'held' as const };

@@ -43,12 +43,8 @@ async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   const probed = new Set([ownAddress]);
   const ask = async (addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) asked.add(address);
-    for (const [address, report] of await fetchStoreReports({
-      addresses,
-      tls,
-      limitMs: requestTimeoutMs,
-    }))
-      if (report !== null) reports.set(address, report);
+    const responses = await fetchStoreReports({ addresses, tls, limitMs: requestTimeoutMs });
+    for (const [address, report] of responses) if (report !== null) reports.set(address, report);
   };
   // Probe etcd directly too: it may have a quorum while musterd is stopped or too old to report.
   const probe = async (address: string): Promise<void> => {
