@@ -1,0 +1,108 @@
+import { readFileSync } from 'node:fs';
+import { recordVersion } from '@muster/core';
+import { encodeHolder } from './access-codec.ts';
+import { encodeAudit } from './audit-codec.ts';
+import { encodeChange } from './change-codec.ts';
+import * as codec from './codec.ts';
+import { encodeAddress, encodeCredential, homeOperation } from './discovery-codec.ts';
+import { keysOf } from './keys.ts';
+import type { Kind, RecordOf } from './kind.ts';
+import { kinds } from './kinds.ts';
+import type { KindName, Kinds } from './kinds.ts';
+import { encodeLeader } from './leader-codec.ts';
+import { encodeLimits } from './limits-codec.ts';
+import { encodeMaintenance } from './maintenance-codec.ts';
+import { encodeMoves, encodeRebalance } from './move-codec.ts';
+import { encodeNotified, encodeNotify } from './notify-codec.ts';
+import { encodeProject, encodeRevision } from './project-codec.ts';
+import { releaseWrite } from './release-codec.ts';
+import { encodeRestore } from './restore-codec.ts';
+import { encodeRouteHost } from './route-codec.ts';
+import { encodeRuns } from './run-codec.ts';
+import { encodeState } from './state-codec.ts';
+import { encodeTimer } from './timer-codec.ts';
+import { encodeKeepers, encodeTree } from './tree-codec.ts';
+import { encodeTurn } from './turn-codec.ts';
+import { encodeUpdateGroup } from './update-codec.ts';
+import type { Delete, Put } from '../store/store.ts';
+
+/*
+ * Each line of samples.txt is a key and its stored value, with all optional fields set. Clusters
+ * hold such values, so add a new field or kind there, but never change what is already there.
+ */
+const keys = keysOf('/muster');
+const samples = readFileSync(`${__dirname}/samples.txt`, 'utf8')
+  .trimEnd()
+  .split('\n')
+  .map((line) => ({ key: line.split(' ', 1).join(), value: line.slice(line.indexOf(' ') + 1) }));
+
+const file = `[Service]\nType=oneshot\nExecStart=/a\n[X-Fleet]\nFiles=a:/a\nOnce=yes\n[X-Files]\nTree=sha256:${'a'.repeat(64)}:/a\n`;
+const valueOf = (op: Put | Delete | undefined): string => (op?.type === 'put' ? op.value : '');
+
+/** Kinds that have no encoder are stored as plain JSON by their writers, and so they are here. */
+const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) => string } = {
+  cluster: ({ id, format }) => codec.encodeCluster(id, format),
+  // A leader always writes its own version.
+  leader: (leader, nonce) =>
+    encodeLeader(leader, nonce).replace(`:${recordVersion},`, `:${leader.recordVersion},`),
+  audit: encodeAudit,
+  brake: codec.encodeBrake,
+  policy: codec.encodePolicy,
+  rebalance: encodeRebalance,
+  moves: ({ moves }, nonce) => encodeMoves(moves, nonce),
+  lastClaim: String,
+  lastCordon: String,
+  unit: (unit, nonce) => codec.encodeUnit({ ...unit, file }, nonce),
+  file: String,
+  placement: codec.encodePlacement,
+  home: (home, nonce) => valueOf(homeOperation('', home, nonce)),
+  runs: encodeRuns,
+  timer: encodeTimer,
+  change: encodeChange,
+  assignment: codec.encodeAssignment,
+  state: encodeState,
+  address: encodeAddress,
+  machine: codec.encodePresence,
+  settings: codec.encodeSettings,
+  maintenance: encodeMaintenance,
+  loss: codec.encodeLoss,
+  told: String,
+  updates: encodeUpdateGroup,
+  project: encodeProject,
+  limits: encodeLimits,
+  revision: encodeRevision,
+  restore: encodeRestore,
+  release: (release, nonce) => {
+    const write = releaseWrite(keys, release);
+    return valueOf(write.ops[0]).replace(String(write.nonce), nonce);
+  },
+  serverTurn: encodeTurn,
+  keepers: encodeKeepers,
+  tree: encodeTree,
+  copy: () => '{}',
+  route: encodeRouteHost,
+  acme: (account) => JSON.stringify({ ...account, modRevision: undefined }),
+  notify: encodeNotify,
+  notified: encodeNotified,
+  proxy: (report) => JSON.stringify({ ...report, machine: undefined, modRevision: undefined }),
+  proxied: (ports) => JSON.stringify({ ports }),
+  holder: encodeHolder,
+  credential: (previous, nonce) => {
+    const kept = { previous, former: 'same', restartsUnits: false } as const;
+    return encodeCredential({ ...previous, ...kept, value: Buffer.alloc(previous.size) }, nonce);
+  },
+};
+
+test('each kind of record has a sample', () => {
+  const sampled = new Set(samples.map(({ key }) => keys.path(key).type));
+  expect([...sampled].sort()).toEqual(Object.keys(kinds).sort());
+});
+
+test.each(samples)('$key parses, and encodes to the same bytes', ({ key, value }) => {
+  const path = keys.path(key);
+  if (path.type === 'unknown') throw new Error('no kind has this key');
+  const kind: Kind = kinds[path.type];
+  const parsed = kind.parse(path, { key, value, createRevision: 3, modRevision: 9, lease: null });
+  if (parsed.type === 'malformed') throw new Error(parsed.problem);
+  expect(encoders[path.type](parsed.record as never, 'n')).toBe(value);
+});
