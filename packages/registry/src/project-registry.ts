@@ -2,7 +2,7 @@ import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
 import { limitsIn } from '@muster/core/confinement';
 import type { HostClaim } from '@muster/core/routes';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
-import { parseLimits } from './records/limits-codec.ts';
+import { parseLimits } from './records/project-codec.ts';
 import { fileChanges, limitsChange, switchChange } from './records/project-writes.ts';
 import { get, oneKey } from './store/store.ts';
 import type { KeyRange } from './store/store.ts';

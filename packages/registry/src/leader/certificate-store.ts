@@ -6,8 +6,12 @@ import { recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
-import { encodeRouteHost } from '../records/route-codec.ts';
-import { readAccountKey, readRouteAuthority } from '../records/route-keys-codec.ts';
+import {
+  encodeAcmeAccount,
+  encodeRouteHost,
+  readAccountKey,
+  readRouteAuthority,
+} from '../records/route-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
@@ -34,8 +38,8 @@ export function certificateStore(
     accountKey: async (create) =>
       (await readOrCreate(keys.accountKey, readAccountKey, () => ({ key: create() }))).key,
     // The account's record and the credential are not compared, so that damaged ones are replaced.
-    writeAccount: async ({ directory, thumbprint }) => {
-      const ops = [put(keys.acme, JSON.stringify({ directory, thumbprint }))];
+    writeAccount: async (account) => {
+      const ops = [put(keys.acme, encodeAcmeAccount(account))];
       await write({ expect: new Map(), ops, nonce: null });
     },
     writeCertificate: async (route, content) => {

@@ -2,10 +2,11 @@ import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { Revision } from '@muster/core';
 import type { ServerHealth, ServerTurn } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
-import { parseTurn } from '../records/turn-codec.ts';
+import { parseTurn } from '../records/maintenance-codec.ts';
 import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
-import { parseHealth } from './health-codec.ts';
+import { readHealth } from './health-codec.ts';
+import * as field from '../records/fields.ts';
 
 /** A machine that has joined as a server. */
 export interface Server {
@@ -96,7 +97,7 @@ export class RosterStore {
     const turn = parsedTurn?.type === 'parsed' ? parsedTurn.record : undefined;
     const health = new Map<string, ServerHealth>();
     for (const { value } of keys.filter(({ key }) => key.startsWith(this.#healthKey('')))) {
-      const parsed = parseHealth(value);
+      const parsed = parseRecord(value, readHealth);
       if (parsed.type === 'parsed') health.set(parsed.record.machine, parsed.record);
     }
     return { servers, departures, health, turn, modRevision: stored?.modRevision ?? 0, revision };
@@ -192,18 +193,18 @@ export class RosterStore {
   }
 }
 
+const readServers = field.objects<Server>({
+  machine: field.text,
+  hostname: field.text,
+  address: field.text,
+  isReady: field.flag,
+  wasReady: field.trueOrAbsent,
+  isEndpoint: field.flag,
+  lostMember: field.nullable(field.text),
+});
+
 function parseServers({ key, value }: StoredKey): readonly Server[] {
-  const parsed = parseRecord(value, (fields) =>
-    fields.objects('servers').map((server) => ({
-      machine: server.text('machine'),
-      hostname: server.text('hostname'),
-      address: server.text('address'),
-      isReady: server.flag('isReady'),
-      ...(server.isMarked('wasReady') && { wasReady: true as const }),
-      isEndpoint: server.flag('isEndpoint'),
-      lostMember: server.textOrNull('lostMember'),
-    })),
-  );
+  const parsed = parseRecord(value, (f) => readServers(f, 'servers'));
   if (parsed.type === 'malformed') throw new InvalidInputError(`etcd: ${key} ${parsed.problem}`);
   return parsed.record;
 }

@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { ServerTurn } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import type { Keys } from '../records/keys.ts';
-import { encodeTurn } from '../records/turn-codec.ts';
+import { encodeTurn } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put, remove } from '../store/store.ts';
 import type { Compare, Delete, Put, Store } from '../store/store.ts';

@@ -1,49 +1,51 @@
 import { accessRoles, parseRecord } from '@muster/core';
-import type { Authorities, Authority, Fields, Holder, Parsed, Token } from '@muster/core';
+import type { Authorities, Authority, Holder, Parsed, Token } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import * as field from './fields.ts';
+import { plainCodec } from './table-codec.ts';
+
+const authorityFields: field.Table<Authority> = { cert: field.text, key: field.text };
+
+const readAuthorities = field.tableReader<Authorities>({
+  cluster: field.text,
+  api: field.object(authorityFields),
+  etcd: field.object(authorityFields),
+});
+
+const roleFields: field.Table<Pick<Holder, 'role' | 'project'>> = {
+  role: field.oneOf(accessRoles),
+  project: (f, name) => (f.text('role') === 'deployer' ? f.text(name) : undefined),
+};
+
+const readToken = field.tableReader<Token>({
+  hash: field.text,
+  ...roleFields,
+  name: field.nullable(field.text),
+  expiresAt: field.count,
+  origin: field.origin,
+});
 
 export function parseAuthorities(stored: StoredKey): Parsed<Authorities> {
-  const read = (f: Fields): Authority => ({ cert: f.text('cert'), key: f.text('key') });
-  return parseRecord(stored.value, (f) => ({
-    cluster: f.text('cluster'),
-    api: read(f.object('api')),
-    etcd: read(f.object('etcd')),
-  }));
+  return parseRecord(stored.value, readAuthorities);
 }
 
 export function parseToken(stored: StoredKey): Parsed<Token> {
-  return parseRecord(stored.value, (f) => ({
-    hash: f.text('hash'),
-    ...readRole(f),
-    name: f.textOrNull('name'),
-    expiresAt: f.count('expiresAt'),
-    origin: readOrigin(f.object('origin')),
-  }));
+  return parseRecord(stored.value, readToken);
 }
 
-/** @param nonce - as for `encodeUnit` */
 export function encodeHolder(holder: Holder, nonce: string): string {
   return JSON.stringify({ ...holder, modRevision: undefined, nonce });
 }
 
-export function parseHolder(stored: StoredKey): Parsed<Holder> {
-  return parseRecord(stored.value, (f) => ({
-    name: f.text('name'),
-    ...readRole(f),
-    generation: f.count('generation'),
-    keyHash: f.text('keyHash'),
-    hostname: f.textOrNull('hostname'),
-    address: f.textOrNull('address'),
-    expiresAt: f.count('expiresAt'),
-    origin: readOrigin(f.object('origin')),
-    token: f.textOrNull('token'),
-    ...f.optionalPart('revoked', readOrigin),
-    modRevision: stored.modRevision,
-  }));
-}
-
-function readRole(f: Fields): Pick<Holder, 'role' | 'project'> {
-  const role = f.oneOf('role', accessRoles);
-  return role === 'deployer' ? { role, project: f.text('project') } : { role };
-}
+export const { parse: parseHolder } = plainCodec<Holder>({
+  name: field.text,
+  ...roleFields,
+  generation: field.count,
+  keyHash: field.text,
+  hostname: field.nullable(field.text),
+  address: field.nullable(field.text),
+  expiresAt: field.count,
+  origin: field.origin,
+  token: field.nullable(field.text),
+  revoked: field.optional(field.origin),
+});

@@ -1,7 +1,7 @@
 import { parseRecord } from '@muster/core';
 import type { AuditEntry, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import { readOrigin } from './fields.ts';
 
 export function encodeAudit(entries: readonly AuditEntry[]): string {
   const destroyed = entries.flatMap((entry) =>

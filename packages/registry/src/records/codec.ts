@@ -17,7 +17,6 @@ import type {
   MachineCounts,
   MachineSettings,
   MachineSystem,
-  Origin,
   Parsed,
   Placement,
   Policy,
@@ -33,6 +32,8 @@ import {
   readDesiredState,
   readRun,
 } from './run-codec.ts';
+import * as field from './fields.ts';
+import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
 
 /*
  * The JSON of each record. It does not repeat what the key and its revisions say. Unknown fields are
@@ -102,7 +103,7 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
     hash: f.matching('hash', hash, hashWords),
     desiredState: readDesiredState(f, desiredStates),
     restarts: f.count('restarts'),
-    origin: readOrigin(f.object('origin')),
+    origin: field.readOrigin(f.object('origin')),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
     ...f.optionalCounts('rerun'),
@@ -117,17 +118,6 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
 
 function readMachineCounts(f: Fields): MachineCounts {
   return { restarts: f.count('restarts'), starts: f.count('starts') };
-}
-
-export function readOrigin(f: Fields): Origin {
-  const commit = f.optionalText('commit');
-  return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...timeOf(f) };
-}
-
-/** Nearly every unit and assignment has a time, and a literal is faster than `optionalCounts`. */
-function timeOf(f: Fields): { at?: number } {
-  const at = f.optionalCount('at');
-  return at === undefined ? {} : { at };
 }
 
 export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: string): string {
@@ -184,96 +174,90 @@ export function parseAssignment(
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isRecordWithTrees(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
-      ...timeOf(f),
+      ...field.readTime(f),
     };
   });
 }
 
-export function encodePlacement(p: Omit<Placement, 'modRevision'>, nonce: string): string {
-  const { machines, failures } = p;
-  return JSON.stringify({ machines, failures, hash: p.hash, left: p.left, nonce });
+export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Placement, 'unit'>(
+  'unit',
+  {
+    machines: field.objects({ machine: field.text, role: field.oneOf(roles) }),
+    failures: field.optional(
+      field.object({ attempts: field.count, machines: field.texts, unitRevision: field.count }),
+    ),
+    hash: field.optional(field.text),
+    left: field.optional(field.objects({ machine: field.text, at: field.optional(field.count) })),
+  },
+);
+
+const capacityFields: field.Table<Capacity> = {
+  cpus: field.amount,
+  memoryBytes: field.amount,
+  diskBytes: field.optional(field.count),
+  tasks: field.optional(field.count),
+  cpuList: field.optional(field.text),
+  reserved: field.optional(
+    field.object({ cpus: field.amount, memoryBytes: field.amount, diskBytes: field.amount }),
+  ),
+};
+
+const systemFields: field.Table<MachineSystem> = {
+  // A later version may write other words.
+  rebootNeed: (f, name) => rebootNeeds.find((word) => word === f.text(name)) ?? 'unknown',
+  since: field.optional(field.count),
+  version: field.optional(field.text),
+  kernel: field.optional(field.text),
+  source: field.optional(field.text),
+  nextVersion: field.optional(field.text),
+  staysUp: field.optional(field.text),
+  etcdMembers: field.optional(field.texts),
+  failedUnits: field.optional(field.texts),
+  goesDown: field.trueOrAbsent,
+};
+
+const machineFields: field.Table<Omit<Machine, 'id' | 'modRevision'>> = {
+  bootId: field.text,
+  hostname: field.text,
+  address: field.nullable(field.text),
+  apiUrl: field.nullable(field.text),
+  metadata: (f, name) => f.texts(name),
+  capacity: field.object(capacityFields),
+  version: field.text,
+  recordVersion: field.optional(field.count),
+  awaySince: field.nullable(field.count),
+  isShuttingDown: field.trueOrAbsent,
+  isRetiring: field.trueOrAbsent,
+  system: field.optional(field.object(systemFields)),
+  architecture: field.optional(field.text),
+  lacksRoomForTrees: field.trueOrAbsent,
+  podman: field.optional(field.text),
+  haproxy: field.optional(field.text),
+  cannotConfine: field.trueOrAbsent,
+  lacksPortFilter: field.trueOrAbsent,
+  hostsProblem: field.optional(field.text),
+  diskProblem: field.optional(field.text),
+  lostAddress: field.optional(field.text),
+  clockSkew: field.optional(
+    field.object({ leader: field.text, ms: field.count, isBehind: field.trueOrAbsent }),
+  ),
+  at: field.optional(field.count),
+};
+const readMachine = field.tableReader(machineFields);
+
+export function encodePresence(machine: Omit<Machine, 'modRevision'>, token: string): string {
+  const versioned = { ...machine, recordVersion: machine.recordVersion ?? recordVersion };
+  return JSON.stringify({ ...pickFields(machineFields, versioned), token });
 }
 
-export function parsePlacement(unit: string, stored: StoredKey): Parsed<Placement> {
-  return parseRecord(stored.value, (f) => ({
-    unit,
-    machines: f
-      .objects('machines')
-      .map((m) => ({ machine: m.text('machine'), role: m.oneOf('role', roles) })),
-    modRevision: stored.modRevision,
-    ...f.optionalPart('failures', (failures) => ({
-      attempts: failures.count('attempts'),
-      machines: failures.listOfTexts('machines'),
-      unitRevision: failures.count('unitRevision'),
-    })),
-    ...f.optionalTexts('hash'),
-    ...(f.has('left') && {
-      left: f
-        .objects('left')
-        .map((m) => ({ machine: m.text('machine'), ...m.optionalCounts('at') })),
-    }),
+export function parsePresence(
+  id: string,
+  { value, modRevision }: StoredKey,
+): Parsed<PresenceRecord> {
+  return parseRecord(value, (f) => ({
+    machine: { id, ...readMachine(f), modRevision },
+    token: f.text('token'),
   }));
-}
-
-export function encodePresence(m: Omit<Machine, 'modRevision'>, token: string): string {
-  const { bootId, hostname, address, apiUrl, metadata, capacity, version, awaySince, at } = m;
-  const { isShuttingDown, isRetiring } = m;
-  return JSON.stringify({
-    bootId,
-    hostname,
-    address,
-    apiUrl,
-    metadata,
-    capacity,
-    version,
-    recordVersion: m.recordVersion ?? recordVersion,
-    awaySince,
-    isShuttingDown,
-    isRetiring,
-    system: m.system,
-    architecture: m.architecture,
-    lacksRoomForTrees: m.lacksRoomForTrees,
-    podman: m.podman,
-    haproxy: m.haproxy,
-    cannotConfine: m.cannotConfine,
-    lacksPortFilter: m.lacksPortFilter,
-    hostsProblem: m.hostsProblem,
-    diskProblem: m.diskProblem,
-    lostAddress: m.lostAddress,
-    clockSkew: m.clockSkew,
-    at,
-    token,
-  });
-}
-
-export function parsePresence(id: string, stored: StoredKey): Parsed<PresenceRecord> {
-  return parseRecord(stored.value, (f) => {
-    const machine = {
-      id,
-      bootId: f.text('bootId'),
-      hostname: f.text('hostname'),
-      address: f.textOrNull('address'),
-      apiUrl: f.textOrNull('apiUrl'),
-      metadata: f.texts('metadata'),
-      capacity: readCapacity(f.object('capacity')),
-      version: f.text('version'),
-      ...f.optionalCounts('recordVersion'),
-      awaySince: f.countOrNull('awaySince'),
-      ...f.marks('isShuttingDown', 'isRetiring'),
-      ...f.optionalTexts('architecture', 'podman', 'haproxy'),
-      ...f.optionalTexts('hostsProblem', 'diskProblem', 'lostAddress'),
-      ...f.marks('lacksRoomForTrees', 'cannotConfine', 'lacksPortFilter'),
-      ...f.optionalPart('clockSkew', (skew) => ({
-        leader: skew.text('leader'),
-        ms: skew.count('ms'),
-        ...skew.marks('isBehind'),
-      })),
-      ...f.optionalPart('system', readSystem),
-      ...timeOf(f),
-      modRevision: stored.modRevision,
-    };
-    return { machine, token: f.text('token') };
-  });
 }
 
 export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
@@ -281,95 +265,30 @@ export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
   return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
 }
 
-function readSystem(f: Fields): MachineSystem {
-  return {
-    // A later version may write other words.
-    rebootNeed: rebootNeeds.find((word) => word === f.text('rebootNeed')) ?? 'unknown',
-    ...f.optionalCounts('since'),
-    ...f.optionalTexts('version', 'kernel', 'source', 'nextVersion', 'staysUp'),
-    ...f.optionalLists('etcdMembers', 'failedUnits'),
-    ...f.marks('goesDown'),
-  };
-}
+export const { encode: encodeSettings, parse: parseSettings } = namedCodec<
+  MachineSettings,
+  'machine'
+>('machine', {
+  metadata: (f, name) => f.textsOrNulls(name),
+  origin: field.optional(field.origin),
+});
 
-function readCapacity(f: Fields): Capacity {
-  return {
-    cpus: f.amount('cpus'),
-    memoryBytes: f.amount('memoryBytes'),
-    ...f.optionalCounts('diskBytes', 'tasks'),
-    ...f.optionalTexts('cpuList'),
-    ...f.optionalPart('reserved', (reserved) => ({
-      cpus: reserved.amount('cpus'),
-      memoryBytes: reserved.amount('memoryBytes'),
-      diskBytes: reserved.amount('diskBytes'),
-    })),
-  };
-}
+export const { encode: encodeBrake, parse: parseBrake } = plainCodec<Brake>({
+  isOn: field.flag,
+  machines: field.texts,
+  reason: field.text,
+  at: field.count,
+});
 
-export function encodeSettings(
-  settings: Omit<MachineSettings, 'modRevision'>,
-  nonce: string,
-): string {
-  const { metadata, origin } = settings;
-  return JSON.stringify({ metadata, origin, nonce });
-}
+export const { encode: encodePolicy, parse: parsePolicy } = plainCodec<Policy>({
+  placement: field.oneOf(packings),
+  // A later version may write other words. They count as absent.
+  rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
+  origin: field.origin,
+});
 
-export function parseSettings(machine: string, stored: StoredKey): Parsed<MachineSettings> {
-  return parseRecord(stored.value, (f) => ({
-    machine,
-    metadata: f.textsOrNulls('metadata'),
-    ...f.optionalPart('origin', readOrigin),
-    modRevision: stored.modRevision,
-  }));
-}
-
-export function encodeBrake(
-  { isOn, machines, reason, at }: Omit<Brake, 'modRevision'>,
-  nonce: string,
-): string {
-  return JSON.stringify({ isOn, machines, reason, at, nonce });
-}
-
-export function parseBrake(stored: StoredKey): Parsed<Brake> {
-  return parseRecord(stored.value, (f) => ({
-    isOn: f.flag('isOn'),
-    machines: f.listOfTexts('machines'),
-    reason: f.text('reason'),
-    at: f.count('at'),
-    modRevision: stored.modRevision,
-  }));
-}
-
-export function encodePolicy(
-  { placement, rebalance, origin }: Omit<Policy, 'modRevision'>,
-  nonce: string,
-): string {
-  return JSON.stringify({ placement, rebalance, origin, nonce });
-}
-
-export function parsePolicy(stored: StoredKey): Parsed<Policy> {
-  return parseRecord(stored.value, (f) => ({
-    placement: f.oneOf('placement', packings),
-    // A later version may write other words. They count as absent.
-    ...(f.optionalText('rebalance') === 'auto' ? { rebalance: 'auto' } : {}),
-    origin: readOrigin(f.object('origin')),
-    modRevision: stored.modRevision,
-  }));
-}
-
-export function encodeLoss(
-  { isForgotten, hasShutDown, origin }: Omit<Loss, 'modRevision'>,
-  nonce: string,
-): string {
-  return JSON.stringify({ isForgotten, hasShutDown, origin, nonce });
-}
-
-export function parseLoss(machine: string, stored: StoredKey): Parsed<Loss> {
-  return parseRecord(stored.value, (f) => ({
-    machine,
-    isForgotten: f.flag('isForgotten'),
-    ...f.marks('hasShutDown'),
-    origin: readOrigin(f.object('origin')),
-    modRevision: stored.modRevision,
-  }));
-}
+export const { encode: encodeLoss, parse: parseLoss } = namedCodec<Loss, 'machine'>('machine', {
+  isForgotten: field.flag,
+  hasShutDown: field.trueOrAbsent,
+  origin: field.origin,
+});

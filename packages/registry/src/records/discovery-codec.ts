@@ -1,62 +1,35 @@
 import { parseRecord } from '@muster/core';
-import type {
-  Address,
-  Credential,
-  CredentialWrite,
-  Fields,
-  Home,
-  HomeContent,
-  Parsed,
-} from '@muster/core';
-import type { Route } from '@muster/core/routes';
+import type { Address, Credential, CredentialWrite, Home, HomeContent, Parsed } from '@muster/core';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
-import { readRoutePath } from './route-codec.ts';
+import { routePathFields } from './route-codec.ts';
+import * as field from './fields.ts';
+import { namedCodec, unitOnMachineCodec } from './table-codec.ts';
 
-export function encodeAddress(address: Omit<Address, 'modRevision'>): string {
-  const { ip, hostname, ports, isUp, routes, isFailing } = address;
-  return JSON.stringify({ ip, hostname, ports, isUp, routes, isFailing });
-}
+export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
+  unitOnMachineCodec<Address>({
+    ip: field.text,
+    hostname: field.text,
+    ports: field.objects({ port: field.count, protocol: field.text }),
+    isUp: field.flag,
+    routes: field.optional(
+      field.objects({ host: field.text, ...routePathFields, port: field.count }),
+    ),
+    isFailing: field.trueOrAbsent,
+  });
 
-export function parseAddress(
-  { unit, machine }: Pick<Address, 'unit' | 'machine'>,
-  stored: StoredKey,
-): Parsed<Address> {
-  return parseRecord(stored.value, (f) => ({
-    unit,
-    machine,
-    ip: f.text('ip'),
-    hostname: f.text('hostname'),
-    ports: f.objects('ports').map((p) => ({ port: p.count('port'), protocol: p.text('protocol') })),
-    isUp: f.flag('isUp'),
-    ...(f.has('routes') ? { routes: f.objects('routes').map(readRoute) } : {}),
-    ...f.marks('isFailing'),
-    modRevision: stored.modRevision,
-  }));
-}
+const homeCodec = namedCodec<Home, 'unit'>('unit', {
+  machine: (f, name) => f.matching(name, /./, 'an id'),
+  hostname: field.optional(field.text),
+  origin: field.optional(field.origin),
+  inheritedFrom: field.optional(field.texts),
+});
 
-function readRoute(f: Fields): Route {
-  return { host: f.text('host'), ...readRoutePath(f), port: f.count('port') };
-}
+export const parseHome = homeCodec.parse;
 
-/** @param home - null removes the record */
+/** Returns the operation that stores a home, or removes the record if `home` is null. */
 export function homeOperation(key: string, home: HomeContent | null, nonce: string): Put | Delete {
-  if (home === null) return remove(key);
-  const { machine, hostname, origin, inheritedFrom } = home;
-  const value = JSON.stringify({ machine, hostname, origin, inheritedFrom, nonce });
-  return put(key, value);
-}
-
-export function parseHome(unit: string, stored: StoredKey): Parsed<Home> {
-  return parseRecord(stored.value, (f) => ({
-    unit,
-    machine: f.matching('machine', /./, 'an id'),
-    ...f.optionalTexts('hostname'),
-    ...f.optionalPart('origin', readOrigin),
-    ...f.optionalLists('inheritedFrom'),
-    modRevision: stored.modRevision,
-  }));
+  return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
 }
 
 /** A write cannot know its own revision. An absent `restartRevision` stands for it. */
@@ -90,7 +63,7 @@ export function parseCredential(
   return parseRecord(stored.value, (f) => ({
     name,
     size: f.count('size'),
-    origin: readOrigin(f.object('origin')),
+    origin: field.readOrigin(f.object('origin')),
     restartRevision: f.optionalCount('restartRevision') ?? stored.modRevision,
     ...(f.isMarked('restartsImports') ? {} : { predatesImports: true as const }),
     ...f.optionalPart('certificate', (each) => ({

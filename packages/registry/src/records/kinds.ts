@@ -8,13 +8,11 @@ import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
 import { named, paired, single } from './kind.ts';
 import type { Kind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
-import { parseLimits } from './limits-codec.ts';
-import { parseMaintenance } from './maintenance-codec.ts';
+import { parseLimits, parseProject, parseRevision } from './project-codec.ts';
+import { parseMaintenance, parseTurn } from './maintenance-codec.ts';
 import { parseMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
-import { parseProject, parseRevision } from './project-codec.ts';
-import { parseRelease } from './release-codec.ts';
-import { parseRestore } from './restore-codec.ts';
+import { parseRelease, parseRestore } from './restore-codec.ts';
 import {
   parseAcmeAccount,
   parseProxiedPorts,
@@ -25,7 +23,6 @@ import { parseRuns } from './run-codec.ts';
 import { parseState } from './state-codec.ts';
 import { parseTimer } from './timer-codec.ts';
 import { parseCopy, parseKeepers, parseTree } from './tree-codec.ts';
-import { parseTurn } from './turn-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
 const hasEvents = true;

@@ -1,20 +1,25 @@
 import { parseRecord, recordVersion } from '@muster/core';
 import type { Leader, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
+import * as field from './fields.ts';
+import { pickFields } from './table-codec.ts';
+
+const leaderFields: field.Table<Omit<Leader, 'createRevision'>> = {
+  machine: field.text,
+  apiUrl: field.nullable(field.text),
+  recordVersion: field.optional(field.count),
+  at: field.optional(field.count),
+  isCompactionRefused: field.trueOrAbsent,
+};
+const readLeader = field.tableReader(leaderFields);
 
 export function encodeLeader(
-  { machine, apiUrl, at, isCompactionRefused }: Omit<Leader, 'createRevision' | 'recordVersion'>,
+  leader: Omit<Leader, 'createRevision' | 'recordVersion'>,
   nonce: string,
 ): string {
-  return JSON.stringify({ machine, apiUrl, recordVersion, at, isCompactionRefused, nonce });
+  return JSON.stringify({ ...pickFields(leaderFields, { ...leader, recordVersion }), nonce });
 }
 
-export function parseLeader(stored: StoredKey): Parsed<Leader> {
-  return parseRecord(stored.value, (f) => ({
-    machine: f.text('machine'),
-    apiUrl: f.textOrNull('apiUrl'),
-    ...f.optionalCounts('recordVersion', 'at'),
-    ...f.marks('isCompactionRefused'),
-    createRevision: stored.createRevision,
-  }));
+export function parseLeader({ value, createRevision }: StoredKey): Parsed<Leader> {
+  return parseRecord(value, (f) => ({ ...readLeader(f), createRevision }));
 }

@@ -1,66 +1,77 @@
-import { drainStates, parseRecord, rebootStates } from '@muster/core';
-import type { Fields, MachineTask, Maintenance, Parsed } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import { drainStates, rebootStates } from '@muster/core';
+import type { DrainTask, Fields, MachineTask, Maintenance, RebootTask } from '@muster/core';
+import type { ServerTurn } from '@muster/core/recovery';
+import * as field from './fields.ts';
+import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
 
-/** @param nonce - as for `encodeUnit` */
-export function encodeMaintenance(
-  { cordon, task, accepted, futileReboots }: Omit<Maintenance, 'machine' | 'modRevision'>,
-  nonce: string,
-): string {
-  const times = futileReboots && { at: futileReboots };
-  return JSON.stringify({ cordon, task, accepted, futileReboots: times, nonce });
-}
+const taskFields: field.Table<Omit<DrainTask, 'type' | 'state'>> = {
+  origin: field.origin,
+  isForced: field.trueOrAbsent,
+  since: field.count,
+  units: field.count,
+  failed: field.optional((f, name) => f.texts(name)),
+};
 
-export function parseMaintenance(machine: string, stored: StoredKey): Parsed<Maintenance> {
-  return parseRecord(stored.value, (f) => ({
-    machine,
-    ...f.optionalPart('cordon', (c) => ({
-      origin: readOrigin(c.object('origin')),
-      ...c.optionalTexts('reason'),
-    })),
-    ...f.optionalPart('task', readTask),
-    ...f.optionalPart('accepted', (a) => ({
-      bootId: a.text('bootId'),
-      ...a.optionalTexts('nextVersion'),
-    })),
-    ...readFutileReboots(f),
-    modRevision: stored.modRevision,
-  }));
-}
+const readDrain = field.tableReader<DrainTask>({
+  type: () => 'drain',
+  state: field.oneOf(drainStates),
+  ...taskFields,
+});
 
-function readFutileReboots(f: Fields): Pick<Maintenance, 'futileReboots'> {
-  const times = f.optionalObject('futileReboots')?.listOfCounts('at');
-  return times === undefined ? {} : { futileReboots: times };
-}
+const readReboot = field.tableReader<RebootTask>({
+  type: () => 'reboot',
+  state: field.oneOf(rebootStates),
+  ...taskFields,
+  bootId: field.text,
+  group: field.text,
+  isUpdate: field.trueOrAbsent,
+  isRepeated: field.trueOrAbsent,
+  wasNeeded: field.trueOrAbsent,
+  pausesJobs: field.trueOrAbsent,
+  isLooping: field.trueOrAbsent,
+  hostname: field.optional(field.text),
+  zone: field.optional(field.text),
+  version: field.optional(field.text),
+  kernel: field.optional(field.text),
+  nextVersion: field.optional(field.text),
+  problem: field.optional(field.text),
+  ailment: field.optional(field.text),
+  etcdMembers: field.optional(field.texts),
+  failedBefore: field.optional(field.texts),
+  window: field.optional(field.object({ start: field.count, end: field.count })),
+});
 
 function readTask(f: Fields): MachineTask {
-  const type = f.oneOf('type', ['drain', 'reboot']);
-  const common = {
-    origin: readOrigin(f.object('origin')),
-    ...f.marks('isForced'),
-    since: f.count('since'),
-    units: f.count('units'),
-    ...(f.optionalObject('failed') === undefined ? {} : { failed: f.texts('failed') }),
-  };
-  if (type === 'drain') return { type, state: f.oneOf('state', drainStates), ...common };
-  return {
-    type,
-    state: f.oneOf('state', rebootStates),
-    ...common,
-    bootId: f.text('bootId'),
-    group: f.text('group'),
-    ...f.marks('isUpdate', 'isRepeated', 'wasNeeded', 'pausesJobs', 'isLooping'),
-    ...f.optionalTexts(
-      'hostname',
-      'zone',
-      'version',
-      'kernel',
-      'nextVersion',
-      'problem',
-      'ailment',
-    ),
-    ...f.optionalLists('etcdMembers', 'failedBefore'),
-    ...f.optionalPart('window', (w) => ({ start: w.count('start'), end: w.count('end') })),
-  };
+  return f.oneOf('type', ['drain', 'reboot']) === 'drain' ? readDrain(f) : readReboot(f);
 }
+
+const maintenanceFields: field.Table<Omit<Maintenance, 'machine' | 'modRevision'>> = {
+  cordon: field.optional(
+    field.object({ origin: field.origin, reason: field.optional(field.text) }),
+  ),
+  task: field.optional(field.objectWith(readTask)),
+  accepted: field.optional(
+    field.object({ bootId: field.text, nextVersion: field.optional(field.text) }),
+  ),
+  futileReboots: (f, name) => f.optionalObject(name)?.listOfCounts('at'),
+};
+
+export const { parse: parseMaintenance } = namedCodec<Maintenance, 'machine'>(
+  'machine',
+  maintenanceFields,
+);
+
+export function encodeMaintenance(
+  record: Omit<Maintenance, 'machine' | 'modRevision'>,
+  nonce: string,
+): string {
+  const futileReboots = record.futileReboots && { at: record.futileReboots };
+  return JSON.stringify({ ...pickFields(maintenanceFields, { ...record, futileReboots }), nonce });
+}
+
+export const { encodeWithoutNonce: encodeTurn, parse: parseTurn } = plainCodec<ServerTurn>({
+  machine: field.text,
+  work: field.oneOf(['restart', 'defragment']),
+  isConfirmed: field.flag,
+  problem: field.optional(field.text),
+});

@@ -8,8 +8,8 @@ import type {
   RequestedMoves,
   StartedMove,
 } from '@muster/core';
-import { readOrigin } from './codec.ts';
 import type { StoredKey } from '../store/store.ts';
+import { readOrigin } from './fields.ts';
 
 export function encodeRebalance(
   { origin, limit, atOnce, moved, moves, end }: Omit<Rebalance, 'modRevision'>,

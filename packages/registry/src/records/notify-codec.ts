@@ -1,53 +1,28 @@
-import { notifyFormats, parseRecord } from '@muster/core';
-import type { Fields, Notified, NotifySettings, OpenCause, Parsed } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import { notifyFormats } from '@muster/core';
+import type { Notified, NotifySettings } from '@muster/core';
+import * as field from './fields.ts';
+import { plainCodec } from './table-codec.ts';
 
-export function encodeNotify(
-  { hasWebhook, unit, hasHeartbeat, format, afterMs, origin }: NotifySettings,
-  nonce: string,
-): string {
-  return JSON.stringify({ hasWebhook, unit, hasHeartbeat, format, afterMs, origin, nonce });
-}
+export const { encode: encodeNotify, parse: parseNotify } = plainCodec<NotifySettings>({
+  hasWebhook: field.flag,
+  unit: field.nullable(field.text),
+  hasHeartbeat: field.flag,
+  format: field.oneOf(notifyFormats),
+  afterMs: field.count,
+  origin: field.origin,
+});
 
-export function parseNotify({ value, modRevision }: StoredKey): Parsed<NotifySettings> {
-  return parseRecord(value, (f) => ({
-    hasWebhook: f.flag('hasWebhook'),
-    unit: f.textOrNull('unit'),
-    hasHeartbeat: f.flag('hasHeartbeat'),
-    format: f.oneOf('format', notifyFormats),
-    afterMs: f.count('afterMs'),
-    origin: readOrigin(f.object('origin')),
-    modRevision,
-  }));
-}
+const causeFields = { key: field.text, code: field.text, title: field.text };
 
-export function encodeNotified(
-  { open, unsent, dropped, failure }: Notified,
-  nonce: string,
-): string {
-  return JSON.stringify({ open, unsent, dropped, failure, nonce });
-}
-
-export function parseNotified({ value, modRevision }: StoredKey): Parsed<Notified> {
-  return parseRecord(value, (f) => ({
-    open: f.objects('open').map(readCause),
-    unsent: f.objects('unsent').map((change) => ({
-      id: change.text('id'),
-      state: change.oneOf('state', ['began', 'ended']),
-      ...readCause(change),
-      why: change.text('why'),
-      at: change.amount('at'),
-    })),
-    dropped: f.count('dropped'),
-    ...f.optionalPart('failure', (part) => ({
-      why: part.text('why'),
-      since: part.amount('since'),
-    })),
-    modRevision,
-  }));
-}
-
-function readCause(f: Fields): OpenCause {
-  return { key: f.text('key'), code: f.text('code'), title: f.text('title') };
-}
+export const { encode: encodeNotified, parse: parseNotified } = plainCodec<Notified>({
+  open: field.objects(causeFields),
+  unsent: field.objects({
+    id: field.text,
+    state: field.oneOf(['began', 'ended']),
+    ...causeFields,
+    why: field.text,
+    at: field.amount,
+  }),
+  dropped: field.count,
+  failure: field.optional(field.object({ why: field.text, since: field.amount })),
+});

@@ -1,26 +1,18 @@
 import { desiredStates, parseRecord, removals } from '@muster/core';
 import type { Fields, Handover, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import type { StoredLimits } from '@muster/core/confinement';
 import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
 
-/** @param nonce - as for `encodeUnit` */
-export function encodeProject(project: Project, nonce: string): string {
-  const { revision, written, unwritten, done, doneAt, synced } = project;
-  return JSON.stringify({ revision, written, unwritten, done, doneAt, synced, nonce });
-}
-
-export function parseProject(name: string, stored: StoredKey): Parsed<Project> {
-  return parseRecord(stored.value, (f) => ({
-    name,
-    revision: f.count('revision'),
-    written: f.count('written'),
-    unwritten: f.listOfTexts('unwritten'),
-    done: f.listOfCounts('done'),
-    ...f.optionalCounts('doneAt'),
-    ...f.optionalTexts('synced'),
-    modRevision: stored.modRevision,
-  }));
-}
+export const { encode: encodeProject, parse: parseProject } = namedCodec<Project, 'name'>('name', {
+  revision: field.count,
+  written: field.count,
+  unwritten: field.texts,
+  done: (f, name) => f.listOfCounts(name),
+  doneAt: field.optional(field.count),
+  synced: field.optional(field.text),
+});
 
 /** To keep the record small, `desiredState` is left out for launched units. */
 export function encodeRevision(
@@ -55,7 +47,7 @@ export function parseRevision(
   return parseRecord(stored.value, (f) => ({
     project,
     number,
-    origin: readOrigin(f.object('origin')),
+    origin: field.readOrigin(f.object('origin')),
     ...f.optionalTexts('subject'),
     ...f.optionalCounts('restores'),
     units: f.map('units', readUnit),
@@ -106,3 +98,17 @@ function readUnit(f: Fields): ProjectUnit {
 function objectOf<T>(map: ReadonlyMap<string, T>, encode: (value: T) => object): object {
   return Object.fromEntries([...map].map(([name, value]) => [name, encode(value)]));
 }
+
+export const { encode: encodeLimits, parse: parseLimits } = namedCodec<StoredLimits, 'project'>(
+  'project',
+  {
+    memoryBytes: field.count,
+    milliCpus: field.count,
+    units: field.count,
+    ports: field.objects({ first: field.count, last: field.count }),
+    hosts: field.texts,
+    machines: field.texts,
+    denyAddresses: field.texts,
+    origin: field.origin,
+  },
+);

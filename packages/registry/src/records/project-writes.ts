@@ -7,8 +7,7 @@ import { etcdLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { homeOperation } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
-import { encodeLimits } from './limits-codec.ts';
-import { encodeProject, encodeRevision } from './project-codec.ts';
+import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
 import { unitChange } from './unit-writes.ts';
 
 /** The key of a file is the hash of its text, so that there is nothing to compare. */

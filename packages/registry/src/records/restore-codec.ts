@@ -1,34 +1,40 @@
-import { parseRecord } from '@muster/core';
-import type { Parsed } from '@muster/core';
 import { holdStates } from '@muster/core/recovery';
-import type { Restore } from '@muster/core/recovery';
-import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
+import { put } from '../store/store.ts';
+import { newNonce } from '../store/nonce.ts';
+import type { ConditionalWrite } from './conditional-writes.ts';
+import * as field from './fields.ts';
+import { plainCodec, unitOnMachineCodec } from './table-codec.ts';
 
-export function encodeRestore(restore: Omit<Restore, 'modRevision'>): string {
-  const { id, fileHash, firstRevision, savedAt, at, server, machines, isForced, hold } = restore;
-  const fields = { id, fileHash, firstRevision, savedAt, at, server, machines, isForced, hold };
-  return JSON.stringify({ ...fields, acceptedBy: restore.acceptedBy, late: restore.late });
-}
+export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainCodec<Restore>({
+  id: field.text,
+  fileHash: field.nullable(field.text),
+  firstRevision: field.count,
+  savedAt: field.amount,
+  at: field.amount,
+  server: field.text,
+  machines: field.objects({
+    id: field.text,
+    hostname: field.text,
+    role: field.oneOf(['server', 'worker']),
+    address: field.nullable(field.text),
+  }),
+  isForced: field.flag,
+  hold: field.oneOf(holdStates),
+  acceptedBy: field.optional(field.origin),
+  late: field.optional(field.texts),
+});
 
-export function parseRestore({ value, modRevision }: StoredKey): Parsed<Restore> {
-  return parseRecord(value, (f) => ({
-    id: f.text('id'),
-    fileHash: f.textOrNull('fileHash'),
-    firstRevision: f.count('firstRevision'),
-    savedAt: f.amount('savedAt'),
-    at: f.amount('at'),
-    server: f.text('server'),
-    machines: f.objects('machines').map((machine) => ({
-      id: machine.text('id'),
-      hostname: machine.text('hostname'),
-      role: machine.oneOf('role', ['server', 'worker'] as const),
-      address: machine.textOrNull('address'),
-    })),
-    isForced: f.flag('isForced'),
-    hold: f.oneOf('hold', holdStates),
-    ...f.optionalPart('acceptedBy', readOrigin),
-    ...f.optionalLists('late'),
-    modRevision,
-  }));
+const releaseCodec = unitOnMachineCodec<Release>({ origin: field.origin });
+
+export const parseRelease = releaseCodec.parse;
+
+/** The write compares nothing, because a second one means the same. */
+export function releaseWrite(
+  keys: { release(machine: string, unit: string): string },
+  release: ReleaseWrite,
+): ConditionalWrite {
+  const nonce = newNonce();
+  const key = keys.release(release.machine, release.unit);
+  return { expect: new Map(), ops: [put(key, releaseCodec.encode(release, nonce))], nonce };
 }

@@ -1,65 +1,68 @@
-import { parseRecord } from '@muster/core';
-import type { Fields, Parsed } from '@muster/core';
+import { ConflictError, parseRecord } from '@muster/core';
+import type { Authority, Fields, Parsed } from '@muster/core';
 import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
+import * as field from './fields.ts';
+import { namedCodec, plainCodec } from './table-codec.ts';
 
-export function readRoutePath(f: Fields): RoutePath {
-  return { path: f.text('path'), isPlain: f.flag('isPlain'), ...f.marks('wasPlain') };
-}
+export const routePathFields: field.Table<RoutePath> = {
+  path: field.text,
+  isPlain: field.flag,
+  wasPlain: field.trueOrAbsent,
+};
 
-export function encodeRouteHost(
-  { project, paths, order }: Omit<RouteHost, 'modRevision'>,
-  nonce: string,
-): string {
-  return JSON.stringify({ project, paths, order, nonce });
-}
-
-export function parseRouteHost(host: string, stored: StoredKey): Parsed<RouteHost> {
-  return parseRecord(stored.value, (f) => ({
-    host,
-    project: f.textOrNull('project'),
-    paths: f.objects('paths').map(readRoutePath),
-    ...f.optionalPart('order', (order) => ({
-      nextAt: order.amount('nextAt'),
-      attempts: order.count('attempts'),
-      ...order.optionalTexts('source', 'problem'),
-      ...order.marks('isLimited'),
-      ...(order.has('challengePath') && {
-        challengePath: order.oneOf('challengePath', ['broken', 'mended']),
+export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<RouteHost, 'host'>(
+  'host',
+  {
+    project: field.nullable(field.text),
+    paths: field.objects(routePathFields),
+    order: field.optional(
+      field.object({
+        nextAt: field.amount,
+        attempts: field.count,
+        source: field.optional(field.text),
+        problem: field.optional(field.text),
+        isLimited: field.trueOrAbsent,
+        challengePath: field.optional(field.oneOf(['broken', 'mended'])),
       }),
-    })),
-    modRevision: stored.modRevision,
-  }));
-}
+    ),
+  },
+);
 
-export function parseAcmeAccount(stored: StoredKey): Parsed<AcmeAccount> {
-  return parseRecord(stored.value, (f) => ({
-    directory: f.text('directory'),
-    thumbprint: f.matching('thumbprint', /^[\w-]{43}$/, 'a SHA-256 digest in base64url'),
-    modRevision: stored.modRevision,
-  }));
-}
+export const { encodeWithoutNonce: encodeAcmeAccount, parse: parseAcmeAccount } =
+  plainCodec<AcmeAccount>({
+    directory: field.text,
+    thumbprint: (f, name) => f.matching(name, /^[\w-]{43}$/, 'a SHA-256 digest in base64url'),
+  });
 
-export function parseProxyReport(machine: string, stored: StoredKey): Parsed<ProxyReport> {
-  return parseRecord(stored.value, (f) => ({
-    machine,
-    hash: f.textOrNull('hash'),
-    revision: f.count('revision'),
-    refused: f
-      .objects('refused')
-      .map((each) => ({ credential: each.text('credential'), message: each.text('message') })),
-    ...f.optionalTexts('thumbprint', 'problem'),
-    ...(f.has('unreachable') && {
-      unreachable: f.objects('unreachable').map((each) => ({
-        unit: each.text('unit'),
-        machine: each.text('machine'),
-        port: each.count('port'),
-      })),
-    }),
-    modRevision: stored.modRevision,
-  }));
-}
+export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('machine', {
+  hash: field.nullable(field.text),
+  revision: field.count,
+  refused: field.objects({ credential: field.text, message: field.text }),
+  thumbprint: field.optional(field.text),
+  problem: field.optional(field.text),
+  unreachable: field.optional(
+    field.objects({ unit: field.text, machine: field.text, port: field.count }),
+  ),
+});
 
 export function parseProxiedPorts(stored: StoredKey): Parsed<readonly number[]> {
   return parseRecord(stored.value, (f) => f.listOfCounts('ports'));
+}
+
+/** @throws {ConflictError} */
+export function readRouteAuthority(stored: StoredKey): Authority {
+  return readSecret(stored, (f) => ({ cert: f.text('cert'), key: f.text('key') }));
+}
+
+/** @throws {ConflictError} */
+export function readAccountKey(stored: StoredKey): { readonly key: string } {
+  return readSecret(stored, (f) => ({ key: f.text('key') }));
+}
+
+/** The message leaves out the problem, which could quote a part of a private key. */
+function readSecret<T>({ key, value }: StoredKey, read: (f: Fields) => T): T {
+  const parsed = parseRecord(value, read);
+  if (parsed.type === 'parsed') return parsed.record;
+  throw new ConflictError(`${key} is damaged in etcd: delete it there to have a new one made`);
 }

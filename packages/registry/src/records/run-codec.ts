@@ -1,30 +1,23 @@
-import { parseRecord, runOutcomes } from '@muster/core';
-import type { Fields, Parsed, Run, Runs } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
+import { runOutcomes } from '@muster/core';
+import type { Fields, Run, Runs } from '@muster/core';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
 
-export function encodeRuns({ runs }: Runs, nonce: string): string {
-  return JSON.stringify({ runs, nonce });
-}
+const runFields: field.Table<Run> = {
+  id: field.count,
+  content: field.text,
+  rerun: field.count,
+  machine: field.text,
+  bootId: field.text,
+  outcome: field.oneOf(runOutcomes),
+  ownContent: field.optional(field.text),
+};
 
-export function parseRuns(unit: string, stored: StoredKey): Parsed<Runs> {
-  return parseRecord(stored.value, (f) => ({
-    unit,
-    runs: f.objects('runs').map(readRun),
-    modRevision: stored.modRevision,
-  }));
-}
+export const readRun = field.tableReader(runFields);
 
-export function readRun(f: Fields): Run {
-  return {
-    id: f.count('id'),
-    content: f.text('content'),
-    rerun: f.count('rerun'),
-    machine: f.text('machine'),
-    bootId: f.text('bootId'),
-    outcome: f.oneOf('outcome', runOutcomes),
-    ...f.optionalTexts('ownContent'),
-  };
-}
+export const { encode: encodeRuns, parse: parseRuns } = namedCodec<Runs, 'unit'>('unit', {
+  runs: field.objects(runFields),
+});
 
 /**
  * Units and assignments with `Once=yes` have this after their desired state. A musterd that does not

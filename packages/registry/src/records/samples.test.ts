@@ -10,19 +10,16 @@ import type { Kind, RecordOf } from './kind.ts';
 import { kinds } from './kinds.ts';
 import type { KindName, Kinds } from './kinds.ts';
 import { encodeLeader } from './leader-codec.ts';
-import { encodeLimits } from './limits-codec.ts';
-import { encodeMaintenance } from './maintenance-codec.ts';
+import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
+import { encodeMaintenance, encodeTurn } from './maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './move-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
-import { encodeProject, encodeRevision } from './project-codec.ts';
-import { releaseWrite } from './release-codec.ts';
-import { encodeRestore } from './restore-codec.ts';
-import { encodeRouteHost } from './route-codec.ts';
+import { encodeRestore, releaseWrite } from './restore-codec.ts';
+import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
 import { encodeRuns } from './run-codec.ts';
 import { encodeState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeKeepers, encodeTree } from './tree-codec.ts';
-import { encodeTurn } from './turn-codec.ts';
 import { encodeUpdateGroup } from './update-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
 
@@ -81,7 +78,7 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   tree: encodeTree,
   copy: () => '{}',
   route: encodeRouteHost,
-  acme: (account) => JSON.stringify({ ...account, modRevision: undefined }),
+  acme: encodeAcmeAccount,
   notify: encodeNotify,
   notified: encodeNotified,
   proxy: (report) => JSON.stringify({ ...report, machine: undefined, modRevision: undefined }),
@@ -89,7 +86,8 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   holder: encodeHolder,
   credential: (previous, nonce) => {
     const kept = { previous, former: 'same', restartsUnits: false } as const;
-    return encodeCredential({ ...previous, ...kept, value: Buffer.alloc(previous.size) }, nonce);
+    const { size, rollback = '' } = previous;
+    return encodeCredential({ ...previous, ...kept, rollback, value: Buffer.alloc(size) }, nonce);
   },
 };
 

@@ -1,16 +1,51 @@
-import { parseRecord, readCheckState, readCrash, readExit, runStages } from '@muster/core';
-import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
-import { readTimerState } from './timer-codec.ts';
+import { readCheckState, readCrash, readExit, runStages } from '@muster/core';
+import type { Fields, StateReport, UnitState } from '@muster/core';
+import { timerStateFields } from './timer-codec.ts';
+import * as field from './fields.ts';
+import { unitOnMachineCodec } from './table-codec.ts';
 
+export const { parse: parseState } = unitOnMachineCodec<UnitState>({
+  loadState: field.text,
+  activeState: field.text,
+  subState: field.text,
+  result: field.nullable(field.text),
+  isSkipped: field.trueOrAbsent,
+  exit: field.optional(field.objectWith(readExit)),
+  flapping: field.optional(field.count),
+  pulling: field.optional(field.text),
+  fetching: field.optional(
+    field.object({ path: field.text, bytes: field.count, totalBytes: field.count }),
+  ),
+  check: field.optional(field.objectWith(readCheckState)),
+  crash: field.optional(field.objectWith(readCrash)),
+  cutsRequests: field.trueOrAbsent,
+  port: field.optional(field.count),
+  mark: field.optional(field.object({ run: field.count, stage: field.oneOf(runStages) })),
+  timer: field.optional(field.object(timerStateFields)),
+  kept: field.optional(
+    field.object({
+      desiredState: field.oneOf(['loaded', 'launched']),
+      orderedAt: field.count,
+      acceptedAt: field.count,
+      excerpt: field.optional(field.text),
+    }),
+  ),
+  problem: field.nullable(field.text),
+  problemDetails: readProblemDetails,
+  since: field.amount,
+  bootId: field.text,
+  invocationId: field.nullable(field.text),
+  hash: field.text,
+  answers: field.count,
+});
+
+/** States are written often, and this literal is a quarter faster than encoding by the table. */
 export function encodeState(s: StateReport): string {
-  const { loadState, activeState, subState, result, problem, since } = s;
-  const { bootId, invocationId, answers } = s;
   return JSON.stringify({
-    loadState,
-    activeState,
-    subState,
-    result,
+    loadState: s.loadState,
+    activeState: s.activeState,
+    subState: s.subState,
+    result: s.result,
     isSkipped: s.isSkipped,
     exit: s.exit,
     flapping: s.flapping,
@@ -23,75 +58,28 @@ export function encodeState(s: StateReport): string {
     mark: s.mark,
     timer: s.timer,
     kept: s.kept,
-    problem,
+    problem: s.problem,
     problemDetails: s.problemDetails,
-    since,
-    bootId,
-    invocationId,
+    since: s.since,
+    bootId: s.bootId,
+    invocationId: s.invocationId,
     hash: s.hash,
-    answers,
-  });
-}
-
-export function parseState(
-  at: { readonly machine: string; readonly unit: string },
-  stored: StoredKey,
-): Parsed<UnitState> {
-  return parseRecord(stored.value, (f) => ({
-    unit: at.unit,
-    machine: at.machine,
-    loadState: f.text('loadState'),
-    activeState: f.text('activeState'),
-    subState: f.text('subState'),
-    result: f.textOrNull('result'),
-    problem: f.textOrNull('problem'),
-    since: f.amount('since'),
-    bootId: f.text('bootId'),
-    invocationId: f.textOrNull('invocationId'),
-    hash: f.text('hash'),
-    answers: f.count('answers'),
-    modRevision: stored.modRevision,
-    ...(f.isMarked('isSkipped') ? { isSkipped: true } : {}),
-    ...f.optionalPart('exit', readExit),
-    ...readFlapping(f.optionalCount('flapping')),
-    ...f.marks('cutsRequests'),
-    ...f.optionalCounts('port'),
-    ...f.optionalTexts('pulling'),
-    ...f.optionalPart('fetching', (each) => ({
-      path: each.text('path'),
-      bytes: each.count('bytes'),
-      totalBytes: each.count('totalBytes'),
-    })),
-    ...f.optionalPart('mark', (m) => ({ run: m.count('run'), stage: m.oneOf('stage', runStages) })),
-    ...f.optionalPart('kept', (kept) => ({
-      desiredState: kept.oneOf('desiredState', ['loaded', 'launched'] as const),
-      orderedAt: kept.count('orderedAt'),
-      acceptedAt: kept.count('acceptedAt'),
-      ...kept.optionalTexts('excerpt'),
-    })),
-    ...f.optionalPart('check', readCheckState),
-    ...f.optionalPart('crash', readCrash),
-    ...f.optionalPart('timer', readTimerState),
-    ...readProblemDetails(f),
-  }));
-}
-
-function readFlapping(flapping: number | undefined): Pick<UnitState, 'flapping'> {
-  return flapping === undefined ? {} : { flapping };
+    answers: s.answers,
+  } satisfies Record<Exclude<keyof StateReport, 'unit'>, unknown>);
 }
 
 /**
  * Older agents report only the sentence, so this is the one place where muster parses one. A code
  * that only a newer version knows is left out.
  */
-function readProblemDetails(f: Fields): Pick<UnitState, 'problemDetails'> {
+function readProblemDetails(f: Fields): UnitState['problemDetails'] {
   const problem = f.textOrNull('problem');
-  if (problem === null) return {};
+  if (problem === null) return undefined;
   const details = f.optionalObject('problemDetails');
   const code = details?.text('code') ?? 'credential-not-set';
   if (code === 'files-unavailable' || code === 'files-no-space' || code === 'files-replaced')
-    return { problemDetails: { code } };
-  if (code !== 'credential-not-set') return {};
+    return { code };
+  if (code !== 'credential-not-set') return undefined;
   const credential = details?.text('credential') ?? /^(\S+) is not set: /.exec(problem)?.[1];
-  return credential === undefined ? {} : { problemDetails: { code, credential } };
+  return credential === undefined ? undefined : { code, credential };
 }

@@ -1,31 +1,24 @@
-import { parseRecord, readExit } from '@muster/core';
-import type { Fields, Parsed, TimerHistory, TimerRecord, TimerRun, TimerState } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
+import { readExit } from '@muster/core';
+import type { TimerRecord, TimerRun, TimerState } from '@muster/core';
+import * as field from './fields.ts';
+import { plainCodec } from './table-codec.ts';
 
-export function encodeTimer(
-  { incarnation, stamp, last, run }: TimerHistory,
-  nonce: string,
-): string {
-  return JSON.stringify({ incarnation, stamp, last, run, nonce });
-}
+const runFields: field.Table<TimerRun> = {
+  at: field.count,
+  result: field.text,
+  exit: field.optional(field.objectWith(readExit)),
+};
 
-export function parseTimer(stored: StoredKey): Parsed<TimerRecord> {
-  return parseRecord(stored.value, (f) => ({
-    incarnation: f.count('incarnation'),
-    modRevision: stored.modRevision,
-    ...f.optionalCounts('stamp', 'last'),
-    ...f.optionalPart('run', (run) => ({
-      ...readRun(run),
-      machine: run.text('machine'),
-      bootId: run.text('bootId'),
-    })),
-  }));
-}
+export const { encode: encodeTimer, parse: parseTimer } = plainCodec<TimerRecord>({
+  incarnation: field.count,
+  stamp: field.optional(field.count),
+  last: field.optional(field.count),
+  run: field.optional(field.object({ ...runFields, machine: field.text, bootId: field.text })),
+});
 
-export function readTimerState(f: Fields): TimerState {
-  return { ...f.optionalCounts('stamp', 'last', 'next'), ...f.optionalPart('run', readRun) };
-}
-
-function readRun(f: Fields): TimerRun {
-  return { at: f.count('at'), result: f.text('result'), ...f.optionalPart('exit', readExit) };
-}
+export const timerStateFields: field.Table<TimerState> = {
+  stamp: field.optional(field.count),
+  last: field.optional(field.count),
+  next: field.optional(field.count),
+  run: field.optional(field.object(runFields)),
+};

@@ -1,24 +1,14 @@
-import { parseRecord } from '@muster/core';
-import type { Parsed, UpdateGroup } from '@muster/core';
-import type { StoredKey } from '../store/store.ts';
-import { readOrigin } from './codec.ts';
+import type { UpdateGroup } from '@muster/core';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
 
-/** @param nonce - as for `encodeUnit` */
-export function encodeUpdateGroup(
-  { slots, zone, window, settleMs, paused, origin }: Omit<UpdateGroup, 'name' | 'modRevision'>,
-  nonce: string,
-): string {
-  return JSON.stringify({ slots, zone, window, settleMs, paused, origin, nonce });
-}
+const codec = namedCodec<UpdateGroup, 'name'>('name', {
+  slots: field.count,
+  zone: field.optional(field.text),
+  window: field.optional(field.text),
+  settleMs: field.count,
+  paused: field.optional(field.origin),
+  origin: field.origin,
+});
 
-export function parseUpdateGroup(name: string, stored: StoredKey): Parsed<UpdateGroup> {
-  return parseRecord(stored.value, (f) => ({
-    name,
-    slots: f.count('slots'),
-    ...f.optionalTexts('zone', 'window'),
-    settleMs: f.count('settleMs'),
-    ...f.optionalPart('paused', readOrigin),
-    origin: readOrigin(f.object('origin')),
-    modRevision: stored.modRevision,
-  }));
-}
+export const { encode: encodeUpdateGroup, parse: parseUpdateGroup } = codec;

@@ -1,0 +1,63 @@
+import type { Fields, Origin } from '@muster/core';
+
+/** Reads one field of a JSON object, and throws if it is damaged. Undefined means that it is absent. */
+type Reader<T> = (f: Fields, name: string) => T;
+
+/** Has a reader for each field of `T`. The compiler also requires those of the optional fields. */
+export type Table<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };
+
+export const text: Reader<string> = (f, name) => f.text(name);
+export const texts: Reader<string[]> = (f, name) => f.listOfTexts(name);
+export const count: Reader<number> = (f, name) => f.count(name);
+export const amount: Reader<number> = (f, name) => f.amount(name);
+export const flag: Reader<boolean> = (f, name) => f.flag(name);
+export const trueOrAbsent: Reader<true | undefined> = (f, name) => f.isMarked(name) || undefined;
+export const origin = objectWith(readOrigin);
+
+export function oneOf<const T extends string>(words: readonly T[]): Reader<T> {
+  return (f, name) => f.oneOf(name, words);
+}
+
+export function optional<T>(read: Reader<T>): Reader<T | undefined> {
+  return (f, name) => (f.has(name) ? read(f, name) : undefined);
+}
+
+export function nullable<T>(read: Reader<T>): Reader<T | null> {
+  return (f, name) => (f.isNull(name) ? null : read(f, name));
+}
+
+export function object<T>(table: NoInfer<Table<T>>): Reader<T> {
+  return objectWith(tableReader(table));
+}
+
+export function objectWith<T>(read: (f: Fields) => T): Reader<T> {
+  return (f, name) => read(f.object(name));
+}
+
+export function objects<T>(table: NoInfer<Table<T>>): Reader<readonly T[]> {
+  const read = tableReader<T>(table);
+  return (f, name) => f.objects(name).map((each) => read(each));
+}
+
+/** Returns a function that reads the fields of a table, in its order, and adds them to `record`. */
+export function tableReader<T>(table: Table<T>): (f: Fields, record?: object) => T {
+  const entries = Object.entries<Reader<unknown>>(table).map(([name, read]) => ({ name, read }));
+  return (f, record = {}) => {
+    for (const { name, read } of entries) {
+      const value = read(f, name);
+      if (value !== undefined) (record as Record<string, unknown>)[name] = value;
+    }
+    return record as T;
+  };
+}
+
+export function readOrigin(f: Fields): Origin {
+  const commit = f.optionalText('commit');
+  return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...readTime(f) };
+}
+
+/** Nearly every unit and assignment has a time, and a literal is faster than `optionalCounts`. */
+export function readTime(f: Fields): { at?: number } {
+  const at = f.optionalCount('at');
+  return at === undefined ? {} : { at };
+}
