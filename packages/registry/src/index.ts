@@ -10,25 +10,25 @@ export {
 export { openEtcdAdmin } from './members/etcd-admin.ts';
 export type { EtcdAdmin } from './members/etcd-admin.ts';
 export type { MemberStatus } from './members/etcd-maintenance.ts';
-export { readHealth } from './members/health-codec.ts';
+export { readHealth } from './members/roster.ts';
 export type { AskedMember } from './members/member-survey.ts';
 export { hostOf } from './etcd/member-probe.ts';
 export type { EtcdSnapshot, MemberData } from './members/member-data.ts';
-export { isPermissionDenied } from './store/store.ts';
+export { isPermissionDenied, keyOf, NoAnswerError } from './store/store.ts';
 export type { RaftMember } from './members/raft-members.ts';
 export type { Departure, Roster, Server } from './members/roster.ts';
 export { MemoryStore } from './memory/memory-store.ts';
 export type { RegistryObserver } from './store/observed-store.ts';
-export type { MachineFacts } from './presence/presence-record.ts';
+export type { MachineFacts, SystemReporter } from './presence/presence-record.ts';
 export type { RegisterOptions } from './presence/presence-options.ts';
 export { openRegistry, openRegistryOn } from './registry.ts';
 export type { Registry } from './registry.ts';
 export { actedOnOf } from './view/store-identity.ts';
 export { FailoverStore } from './store/failover-store.ts';
 export type { Member } from './store/member-choice.ts';
-export { keyOf, NoAnswerError } from './store/store.ts';
 export type {
   KeyEvent,
+  MemberLocation,
   Store,
   Txn,
   TxnResult,
@@ -36,8 +36,6 @@ export type {
   WatchListener,
   WatchRange,
 } from './store/store.ts';
-export type { MemberLocation } from './store/members.ts';
-export type { SystemReporter } from './presence/system-reporter.ts';
 export { commitWholeLog } from './members/commit-log.ts';
 export { RestoredData } from './members/restored-data.ts';
 export type { SavedCluster } from './members/restored-data.ts';

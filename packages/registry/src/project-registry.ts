@@ -8,6 +8,7 @@ import { get, oneKey } from './store/store.ts';
 import type { KeyRange } from './store/store.ts';
 import type { SharedView } from './view/cluster-view.ts';
 import type { StoreContext } from './view/store-context.ts';
+import { recordOrNull } from './records/kind.ts';
 
 interface Writes {
   readonly plain: (changes: readonly ConditionalWrite[]) => Promise<readonly UnitWriteResult[]>;
@@ -42,8 +43,7 @@ export function projectRegistry(
       if (view.isLoaded()) return limitsIn((await view.open()).snapshot());
       const entries = (await read([keys.range('limits')])).map((stored) => {
         const project = stored.key.slice(keys.limits('').length);
-        const parsed = parseLimits(project, stored);
-        return [project, parsed.type === 'parsed' ? parsed.record : null] as const;
+        return [project, recordOrNull(parseLimits(project, stored))] as const;
       });
       return new Map(entries);
     },

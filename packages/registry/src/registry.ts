@@ -36,13 +36,12 @@ import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
 import { keysOf } from './records/keys.ts';
 import { StoreMachineLeases } from './presence/machine-leases.ts';
-import type { StoreMembers } from './store/members.ts';
+import type { Store, StoreMembers } from './store/store.ts';
 import { newNonce } from './store/nonce.ts';
 import { withObserver } from './store/observed-store.ts';
 import type { RegistryObserver } from './store/observed-store.ts';
 import { Presence } from './presence/presence.ts';
 import { withRenewalRetries } from './store/renewal-retries.ts';
-import type { Store } from './store/store.ts';
 import { StoreUnitRegistry } from './unit-registry.ts';
 
 /** One machine's access to the data of the cluster. */

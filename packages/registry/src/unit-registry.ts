@@ -170,8 +170,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#changeUnits(changes, claim, onlyStops);
   }
 
-  lastClaim(): Promise<number> {
-    return this.#modRevision(this.#options.keys.lastClaim);
+  async lastClaim(): Promise<number> {
+    const { identity, keys } = this.#options;
+    await identity.ensure();
+    return (await this.#read([keys.lastClaim])).get(keys.lastClaim)?.modRevision ?? 0;
   }
 
   async machine(id: string): Promise<Machine | null> {
@@ -279,11 +281,6 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   cluster(): Promise<ClusterView> {
     return this.#options.view.open();
-  }
-
-  async #modRevision(key: string): Promise<number> {
-    await this.#options.identity.ensure();
-    return (await this.#read([key])).get(key)?.modRevision ?? 0;
   }
 
   async #changeUnits(changes: ConditionalWrite[], claim?: HostClaim, onlyStops = false) {

@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
+import { Mutex } from '@muster/core';
 import { operations } from './operations.ts';
 import type { Operations } from './operations.ts';
 
@@ -30,7 +31,7 @@ export class Disk {
   readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();
   #worker: Worker | null = null;
   #buffer: Uint8Array | null = null;
-  #bufferIsFree: Promise<unknown> = Promise.resolve();
+  readonly #bufferLock = new Mutex();
   #idleTimer: NodeJS.Timeout | undefined;
   #lastId = 0;
 
@@ -50,9 +51,7 @@ export class Disk {
 
   /** Lends the buffer of `read` and `write`. Both threads share it, so big files leave no garbage. */
   withBuffer<T>(use: (buffer: Uint8Array) => Promise<T>): Promise<T> {
-    const result = this.#bufferIsFree.then(() => use(this.#sharedBuffer()));
-    this.#bufferIsFree = result.catch(() => undefined);
-    return result;
+    return this.#bufferLock.run(() => use(this.#sharedBuffer()));
   }
 
   /** Ends the thread. Calls that it has not answered fail. */

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import { linkSignals, Listeners, NotFoundError } from '@muster/core';
+import { abortable, linkSignals, Listeners, NotFoundError } from '@muster/core';
 import type { Log, Unsubscribe } from '@muster/core';
 import {
   FilesMismatchError,
@@ -18,7 +18,6 @@ import type {
   TreeStore,
 } from '@muster/core/files';
 import { Disk, hasCode } from '../disk/disk.ts';
-import { abortable } from '../stream/abortable.ts';
 import { inflate } from '../stream/inflate.ts';
 import { compress, mismatchOf } from '../stream/pack.ts';
 import { contentKey, Layout, pathIn, twinOf } from './layout.ts';

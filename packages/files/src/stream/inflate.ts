@@ -1,8 +1,7 @@
 import { createGunzip } from 'node:zlib';
-import { messageOf } from '@muster/core';
+import { abortable, messageOf } from '@muster/core';
 import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
-import { abortable } from './abortable.ts';
 
 /**
  * Returns the content in the chunks of a `FileStream`, and reads no more than `files` can need.

@@ -1,7 +1,12 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
 import type { Machine, Revision, Unsubscribe } from '@muster/core';
-import type { CopyRegistry, Digest, TreeRecords } from '@muster/core/files';
-import type { TreeSource, TreeStanding } from '@muster/core/files';
+import type {
+  CopyRegistry,
+  Digest,
+  TreeRecords,
+  TreeSource,
+  TreeStanding,
+} from '@muster/core/files';
 import type { Presence } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseKeepers } from '../records/tree-codec.ts';
@@ -9,7 +14,8 @@ import { inParts, oneKey, put, remove } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import type { DiscoveryView } from './discovery-view.ts';
-import { readFenced } from './read-fenced.ts';
+import { readFenced } from '../view/store-context.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 interface CopyRegistryOptions extends StoreContext {
   readonly machineId: string;
@@ -57,8 +63,7 @@ export class StoreCopyRegistry implements CopyRegistry {
   async keepers(digest: Digest): Promise<readonly TreeSource[]> {
     // The watch may not have begun when the first unit asks for its files.
     const [stored] = await this.#read([this.#options.keys.keepers]);
-    const parsed = stored === undefined ? null : parseKeepers(stored);
-    return this.#sources(parsed?.type === 'parsed' ? parsed.record.machines : [], digest);
+    return this.#sources(recordOrNull(stored && parseKeepers(stored))?.machines ?? [], digest);
   }
 
   async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSource[]> {
@@ -181,8 +186,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     );
     return machines.map((machine, i) => {
       const [stored, copy] = found.slice(2 * i);
-      const parsed = stored === undefined ? null : parseMachine(machine, stored);
-      const presence = parsed?.type === 'parsed' ? parsed.record : null;
+      const presence = recordOrNull(stored && parseMachine(machine, stored));
       return { machine, presence, copy: copy?.modRevision ?? 0 };
     });
   }

@@ -1,11 +1,11 @@
-import { StoreUnavailableError } from '@muster/core';
+import { Mutex, StoreUnavailableError } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { Presence } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
 import { inParts, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
-import { readFenced } from './read-fenced.ts';
+import { readFenced } from '../view/store-context.ts';
 
 interface ProxyRegistryOptions extends StoreContext {
   readonly machineId: string;
@@ -30,7 +30,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
   #wanted: ReadonlyMap<string, string> = new Map();
   /** What etcd has of this entry machine. null: that is not known. */
   #known: { stored: OwnKeys; lease: string; until: number } | null = null;
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #writing = new Mutex();
   /** Boot-clock ms before which a proxy may serve without having its records back. */
   #doubtsUntil = -Infinity;
 
@@ -96,10 +96,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
   }
 
   #writeInTurn(): Promise<void> {
-    const write = (): Promise<void> => this.#write();
-    const written = this.#writing.then(write, write);
-    this.#writing = written;
-    return written;
+    return this.#writing.run(() => this.#write());
   }
 
   async #write(): Promise<void> {

@@ -9,6 +9,7 @@ import { encodeTree, parseTree } from '../records/tree-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import type { StoredKey } from '../store/store.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 interface Options {
   readonly keys: Keys;
@@ -97,8 +98,7 @@ export class StoreTreeRegistry implements TreeRegistry {
 
 /** A record that does not parse counts as none, so that the next upload replaces it. */
 function treeIn(digest: Digest, stored: StoredKey | undefined): Tree | null {
-  const parsed = stored === undefined ? null : parseTree(digest, stored);
-  return parsed?.type === 'parsed' ? parsed.record : null;
+  return recordOrNull(stored && parseTree(digest, stored));
 }
 
 /** Groups texts so that each group fits into one transaction with the records of its trees. */

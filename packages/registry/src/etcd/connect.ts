@@ -1,7 +1,9 @@
+import { Duplex } from 'node:stream';
 import { ExponentialBackoff, handleWhen, noop, retry } from 'cockatiel';
 import type { IPolicy } from 'cockatiel';
 import { Etcd3, GRPCResourceExhastedError, isRecoverableError } from 'etcd3';
 import type { IOptions } from 'etcd3';
+import { realTimer, withTimeout } from '@muster/core';
 import { isOutdatedUser, TransportError } from './etcd-errors.ts';
 import { withRawMessages } from './raw-calls.ts';
 import { omitIpServerNames } from './server-names.ts';
@@ -87,4 +89,22 @@ function credentials({ ca, cert, key }: EtcdTls): NonNullable<IOptions['credenti
     ...(cert === undefined ? {} : { certChain: cert }),
     ...(key === undefined ? {} : { privateKey: key }),
   };
+}
+
+/** Rejects if the call has no response after `ms`. Changes of the wall clock have no effect. */
+export async function rejectAfter<T>(ms: number, call: Promise<T>): Promise<T> {
+  const response = await withTimeout(Promise.all([call]), ms, realTimer);
+  if (response === null) throw new Error(`no answer for ${Math.round(ms)} ms`);
+  return response[0];
+}
+
+/**
+ * Removes etcd3's listener from a new stream. It would answer an error by dropping the connection,
+ * with all its calls and watches.
+ * @throws {Error} etcd3 does not listen in the way known here.
+ */
+export function takeOverErrors(stream: object): void {
+  if (!(stream instanceof Duplex) || stream.listenerCount('error') !== 1)
+    throw new Error('this version of etcd3 handles the errors of a stream in another way');
+  stream.removeAllListeners('error');
 }

@@ -8,7 +8,7 @@ import type {
 import { bytesOf } from './raw-calls.ts';
 import { decodeWatchResponse } from './responses.ts';
 import type { WatchResponse } from './responses.ts';
-import { takeOverErrors } from './stream-errors.ts';
+import { takeOverErrors } from './connect.ts';
 import { CompactedError, revisionAt } from '../store/store.ts';
 import type { KeyEvent, Watch, WatchListener } from '../store/store.ts';
 

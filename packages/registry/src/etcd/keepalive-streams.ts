@@ -1,7 +1,6 @@
 import type { Etcd3, ILeaseKeepAliveResponse } from 'etcd3';
 import { revisionOf } from './etcd-messages.ts';
-import { takeOverErrors } from './stream-errors.ts';
-import { within } from './within.ts';
+import { rejectAfter, takeOverErrors } from './connect.ts';
 import type { Renewal } from '../store/store.ts';
 
 type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
@@ -24,7 +23,7 @@ export class KeepaliveStreams {
     const stream =
       this.#takeIdle() ?? new KeepaliveStream(await this.#client.leaseClient.leaseKeepAlive());
     try {
-      const { TTL, header } = await within(limitMs, stream.send(lease));
+      const { TTL, header } = await rejectAfter(limitMs, stream.send(lease));
       if (this.#isClosed || this.#idle !== null) stream.close();
       else this.#idle = stream;
       return {

@@ -1,8 +1,8 @@
 import type { EtcdMember } from '@muster/core';
 import type { Etcd3, IMember } from 'etcd3';
-import type { MemberLocation, StoreMembers } from '../store/members.ts';
+import type { MemberLocation, StoreMembers } from '../store/store.ts';
 import { translateEtcdError } from './etcd-errors.ts';
-import { within } from './within.ts';
+import { rejectAfter } from './connect.ts';
 
 const limitMs = 2000;
 /** A member that was silent has this long after the others to show that it is back. */
@@ -69,7 +69,7 @@ export class MemberProbe implements StoreMembers {
       asking = Promise.all(asked.map(({ done }) => done));
       const expected = asked.filter(({ wasSilent }) => !wasSilent);
       await (expected.length === 0 ? asking : Promise.all(expected.map(({ done }) => done)));
-      await within(graceMs, asking).catch(() => undefined);
+      await rejectAfter(graceMs, asking).catch(() => undefined);
       return members.map(({ ID, name, isLearner }) => {
         return { id: hex(ID), name, isLearner, answers: !this.#silent.has(ID) };
       });
@@ -83,7 +83,7 @@ export class MemberProbe implements StoreMembers {
     const own = answers.map(async (answer) => {
       if ((await answer) !== id) throw new Error('another member has answered');
     });
-    await within(Math.max(1, end - performance.now()), Promise.any(own)).then(
+    await rejectAfter(Math.max(1, end - performance.now()), Promise.any(own)).then(
       () => this.#silent.delete(id),
       () => this.#silent.add(id),
     );
@@ -95,7 +95,7 @@ export class MemberProbe implements StoreMembers {
       .endpoints()
       .map(async (url) => connect(url).cluster.memberList({ linearizable: true }));
     try {
-      return (await within(limitMs, Promise.any(lists))).members;
+      return (await rejectAfter(limitMs, Promise.any(lists))).members;
     } catch (error) {
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
       throw translateEtcdError(cause, this.#options.endpoints().join(', '), 'list its members');

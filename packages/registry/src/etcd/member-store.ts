@@ -1,6 +1,6 @@
 import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
-import { callDeadlineMs, connect } from './connect.ts';
+import { callDeadlineMs, connect, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { bounds } from './etcd-messages.ts';
@@ -8,7 +8,6 @@ import { openEtcdWatch } from './etcd-watch.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { readLogPosition } from './log-position.ts';
 import { sendTxn } from './raw-calls.ts';
-import { within } from './within.ts';
 import type { Member } from '../store/member-choice.ts';
 import { CompactedError, NoAnswerError } from '../store/store.ts';
 import type {
@@ -189,7 +188,7 @@ export class MemberStore implements Member {
     const connection = this.#connect();
     const began = performance.now();
     try {
-      const answer = await within(deadlineMs + deadlineSlackMs, call(connection));
+      const answer = await rejectAfter(deadlineMs + deadlineSlackMs, call(connection));
       connection.unansweredSince = null;
       connection.isRefused = false;
       return answer;

@@ -8,6 +8,7 @@ import { sleepUntilAborted } from '../store/sleep.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 export interface Candidate {
   readonly machine: string;
@@ -154,6 +155,5 @@ export class StoreCampaign implements Campaign {
 export async function readLeader(store: Store, keys: Keys): Promise<Leader | null> {
   const { gets } = await store.txn({ success: [get(oneKey(keys.leader))] });
   const stored = gets[0]?.keys[0];
-  const parsed = stored === undefined ? null : parseLeader(stored);
-  return parsed?.type === 'parsed' ? parsed.record : null;
+  return recordOrNull(stored && parseLeader(stored));
 }

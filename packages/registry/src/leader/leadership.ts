@@ -8,9 +8,9 @@ import type {
   Leadership,
   Log,
   Loss,
-  PlacementChange,
   Maintenance,
   Notified,
+  PlacementChange,
   Rebalance,
   RequestedMove,
   Revision,
@@ -18,6 +18,7 @@ import type {
   TaskChange,
   TimerWrite,
 } from '@muster/core';
+import { Mutex } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentials } from '@muster/core/routes';
@@ -42,11 +43,9 @@ import { newNonce } from '../store/nonce.ts';
 import { renewEveryMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare, Store } from '../store/store.ts';
-import { addressWrites } from './address-writes.ts';
+import { addressWrites, placementWrite, sizeOf, splitChange } from './placement-writes.ts';
 import { certificateStore } from './certificate-store.ts';
-import { toResult } from './commit-result.ts';
 import { endOfLoss, taskChange } from './machine-writes.ts';
-import { placementWrite, sizeOf, splitChange } from './placement-writes.ts';
 
 export interface LeadershipOptions {
   readonly store: Store;
@@ -80,8 +79,7 @@ export class StoreLeadership implements Leadership {
   readonly #lost = new AbortController();
   /** Boot-clock ms at which the last answered renewal was sent. */
   #renewedAt: number;
-  /** The last commit. Commits run one after the other. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #writing = new Mutex();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -106,7 +104,7 @@ export class StoreLeadership implements Leadership {
   }
 
   async commit(changes: readonly PlacementChange[]): Promise<readonly CommitResult[]> {
-    const results = await this.#enqueue(() => this.#commit(changes));
+    const results = await this.#writing.run(() => this.#commit(changes));
     if (results.includes('not-leader')) this.#lose('its fence no longer holds');
     return results;
   }
@@ -275,15 +273,9 @@ export class StoreLeadership implements Leadership {
   }
 
   async #enqueueWrites(changes: readonly ConditionalWrite[]): Promise<readonly WriteOutcome[]> {
-    const outcomes = await this.#enqueue(() => this.#write(changes));
+    const outcomes = await this.#writing.run(() => this.#write(changes));
     if (outcomes.some(({ type }) => type === 'fenced')) this.#lose('its fence no longer holds');
     return outcomes;
-  }
-
-  #enqueue<T>(act: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(act);
-    this.#last = turn.catch(() => undefined);
-    return turn;
   }
 
   async #commit(changes: readonly PlacementChange[]): Promise<CommitResult[]> {
@@ -377,4 +369,8 @@ export class StoreLeadership implements Leadership {
     this.#options.log.info({ fence: this.fence, reason }, 'leadership ended');
     this.#lost.abort();
   }
+}
+
+function toResult({ type }: WriteOutcome): CommitResult {
+  return ({ written: 'committed', conflict: 'conflict', fenced: 'not-leader' } as const)[type];
 }

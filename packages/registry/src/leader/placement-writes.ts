@@ -1,13 +1,14 @@
-import type { AuditEntry, PlacementChange, Revision } from '@muster/core';
+import type { AddressChange, AuditEntry, PlacementChange, Revision } from '@muster/core';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdLimits } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import { homeOperation } from '../records/discovery-codec.ts';
+import { encodeAddress, homeOperation } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { inParts, put, remove } from '../store/store.ts';
 import type { Delete, Put } from '../store/store.ts';
+import { inFittingParts } from '../records/fitting-parts.ts';
 
 export function placementWrite(
   { keys, fence }: { readonly keys: Keys; readonly fence: Revision },
@@ -104,4 +105,16 @@ function expectedWithout(
     if (path.type === 'assignment') expected.delete(keys.machine(path.machine));
   }
   return expected;
+}
+
+/** Removals come last, so that a name does not vanish between the parts of a large change. */
+export function addressWrites(keys: Keys, change: AddressChange): ConditionalWrite[] {
+  const keyOn = (machine: string): string => keys.address(change.unit, machine);
+  const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));
+  const ops = [...puts, ...change.remove.map(keyOn).map(remove)];
+  return inFittingParts(ops, etcdLimits.maxOps / 2).map((part) => ({
+    expect: new Map(),
+    ops: part,
+    nonce: null,
+  }));
 }

@@ -8,7 +8,7 @@ import type { Restore } from '@muster/core/recovery';
 import type { Etcd3, ISnapshotResponse } from 'etcd3';
 import { translateEtcdError } from '../etcd/etcd-errors.ts';
 import { bounds } from '../etcd/etcd-messages.ts';
-import { within } from '../etcd/within.ts';
+import { rejectAfter } from '../etcd/connect.ts';
 import { parseAuthorities } from '../records/access-codec.ts';
 import { parseAssignment, parseCluster, parseUnit } from '../records/codec.ts';
 import { keysOf } from '../records/keys.ts';
@@ -158,7 +158,7 @@ export class MemberData {
   }
 
   #ask<T>(doing: string, call: Promise<T>): Promise<T> {
-    return within(silenceMs, call).catch((error: unknown) => {
+    return rejectAfter(silenceMs, call).catch((error: unknown) => {
       throw translateEtcdError(error, this.#endpoint, doing);
     });
   }

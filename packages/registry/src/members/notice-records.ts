@@ -7,6 +7,7 @@ import type { Keys } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 /** Why machines may need a notice. */
 export interface NoticeGrounds {
@@ -52,8 +53,8 @@ export class NoticeRecords {
     const { gets } = await this.#store.txn({ success: [get(this.#keys.range('machine'))] });
     return (gets[0]?.keys ?? []).flatMap((stored) => {
       const path = this.#keys.path(stored.key);
-      const parsed = path.type === 'machine' ? parseMachine(path.machine, stored) : null;
-      return parsed?.type === 'parsed' ? [parsed.record] : [];
+      if (path.type !== 'machine') return [];
+      return recordOrNull(parseMachine(path.machine, stored)) ?? [];
     });
   }
 }

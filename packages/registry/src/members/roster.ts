@@ -1,12 +1,13 @@
 import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
-import type { Revision } from '@muster/core';
+import type { Fields, Revision } from '@muster/core';
 import type { ServerHealth, ServerTurn } from '@muster/core/recovery';
+import { strayReasons } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import { parseTurn } from '../records/maintenance-codec.ts';
 import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
-import { readHealth } from './health-codec.ts';
 import * as field from '../records/fields.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 /** A machine that has joined as a server. */
 export interface Server {
@@ -73,11 +74,6 @@ export class RosterStore {
 
   /** @throws {InvalidInputError} if the list of servers cannot be parsed */
   async read(): Promise<Roster> {
-    this.#lastRead = await this.#read();
-    return this.#lastRead;
-  }
-
-  async #read(): Promise<Roster> {
     const range = keysUnder(`${this.#prefix}/roster/`);
     const { gets, revision } = await this.#store.txn({ success: [get(range)] });
     const keys = gets[0]?.keys ?? [];
@@ -93,14 +89,15 @@ export class RosterStore {
     }
     const servers = stored === undefined ? [] : parseServers(stored);
     const storedTurn = keys.find(({ key }) => key === this.#turnKey);
-    const parsedTurn = storedTurn && parseTurn(storedTurn);
-    const turn = parsedTurn?.type === 'parsed' ? parsedTurn.record : undefined;
+    const turn = recordOrNull(storedTurn && parseTurn(storedTurn)) ?? undefined;
     const health = new Map<string, ServerHealth>();
     for (const { value } of keys.filter(({ key }) => key.startsWith(this.#healthKey('')))) {
       const parsed = parseRecord(value, readHealth);
       if (parsed.type === 'parsed') health.set(parsed.record.machine, parsed.record);
     }
-    return { servers, departures, health, turn, modRevision: stored?.modRevision ?? 0, revision };
+    const modRevision = stored?.modRevision ?? 0;
+    this.#lastRead = { servers, departures, health, turn, modRevision, revision };
+    return this.#lastRead;
   }
 
   /**
@@ -208,3 +205,34 @@ function parseServers({ key, value }: StoredKey): readonly Server[] {
   if (parsed.type === 'malformed') throw new InvalidInputError(`etcd: ${key} ${parsed.problem}`);
   return parsed.record;
 }
+
+/** Reads a server's health report, whose JSON is the same in etcd and in the API. */
+export const readHealth: (f: Fields) => ServerHealth = field.tableReader<ServerHealth>({
+  machine: field.text,
+  hostname: field.text,
+  address: field.text,
+  version: field.text,
+  member: field.nullable(
+    field.object({
+      version: field.text,
+      isLearner: field.flag,
+      databaseBytes: field.count,
+      usedBytes: field.count,
+      quotaBytes: field.count,
+    }),
+  ),
+  freeBytes: field.nullable(field.amount),
+  certificateExpiresAt: field.nullable(field.count),
+  lacksAddress: field.trueOrAbsent,
+  strays: field.optional(field.objects({ reason: field.oneOf(strayReasons), address: field.text })),
+  backup: field.optional(
+    field.object({ savedAt: field.nullable(field.amount), problem: field.optional(field.text) }),
+  ),
+  due: field.optional(
+    field.object({
+      work: field.oneOf(['restart', 'defragment']),
+      problem: field.optional(field.text),
+      isForAlarm: field.trueOrAbsent,
+    }),
+  ),
+});

@@ -1,5 +1,5 @@
 import type { EtcdMember } from '@muster/core';
-import type { MemberLocation, StoreMembers } from '../store/members.ts';
+import type { MemberLocation, StoreMembers } from '../store/store.ts';
 
 /** The members that a store in memory reports. They have no effect on whether it answers. */
 export class MemoryMembers {

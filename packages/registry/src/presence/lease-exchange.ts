@@ -1,8 +1,7 @@
-import { backoffMs } from '@muster/core';
+import { backoffMs, withTimeout } from '@muster/core';
 import { moveStatesToLease } from './move-records.ts';
 import type { RegisterOptions, Session } from './presence-options.ts';
 import type { RegistrationParts } from './registration.ts';
-import { sleepUntilAborted } from '../store/sleep.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Renewal } from '../store/store.ts';
 
@@ -96,18 +95,14 @@ export class LeaseExchange {
     if (lease === null) return;
     log.info({ lease }, 'etcd has a new leader; this machine took a new lease');
     // An agent that cannot reach systemd writes nothing, and its states would end with the lease.
-    await sleepUntilAborted(clock, republishMs, [closing]);
+    await clock.sleep(republishMs, closing);
     await moveStatesToLease({ store, keys, machine: machineId, from: old.lease, to: lease });
   }
 
   async #doAllAnswer(): Promise<boolean> {
     const { probeMembers, clock, closing } = this.#parts;
-    const over = new AbortController();
-    const members = await Promise.race([
-      probeMembers().catch(() => null),
-      sleepUntilAborted(clock, probeLimitMs, [over.signal, closing]).then(() => null),
-    ]);
-    over.abort();
+    const probe = probeMembers().catch(() => null);
+    const members = await withTimeout(probe, probeLimitMs, clock, closing);
     return members !== null && members.length > 0 && members.every(({ answers }) => answers);
   }
 

@@ -125,3 +125,17 @@ export type MachineFacts = Omit<Machine, 'modRevision' | 'awaySince' | 'isShutti
 
 /** `MachineFacts` and whether the machine is shutting down. */
 export type OwnFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
+
+/** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
+export interface SystemReporter {
+  /** Writes in the background, until it succeeds. It may be called before the registration. */
+  report(system: MachineSystem): void;
+  /**
+   * Publishes `system` with `goesDown`, in a transaction that requires the machine's maintenance
+   * record to be unchanged and the presence to belong to this process.
+   * @param permission - the mod revision of that record
+   * @returns false: the machine has to stay up, also if a unit was assigned after the permission
+   * @throws {StoreUnavailableError} It has to stay up as well.
+   */
+  goDown(system: MachineSystem, permission: Revision): Promise<boolean>;
+}

@@ -5,27 +5,28 @@ import {
   StoreUnavailableError,
   StoreUntrustedError,
 } from '@muster/core';
-import type { LeaseTerm, Revision, Unsubscribe } from '@muster/core';
+import type { Clock, LeaseTerm, Revision, Unsubscribe } from '@muster/core';
 import { LeaseExchange } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
 import { OwnRecord } from './presence-record.ts';
 import { moveRecordsToLease } from './move-records.ts';
 import { renewalDeadlineMs, renewEveryMs } from '../store/renewal-times.ts';
-import { retryUnanswered } from '../store/retry.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import { registerOnNewLease, resumeLease } from './registration.ts';
 import type { RegistrationParts } from './registration.ts';
-import type { MachineFacts, OwnFacts } from './presence-record.ts';
+import type { MachineFacts, OwnFacts, SystemReporter } from './presence-record.ts';
 import { handOver } from './hand-over.ts';
-import { systemReporter } from './system-reporter.ts';
-import type { SystemReporter } from './system-reporter.ts';
+import { isAnswer } from '../store/connectivity.ts';
 
 const retryMs = 500;
 const maxRetryMs = 5000;
 
 /** How often the record is checked in case another process has changed it. */
 const checkIntervalMs = 30_000;
+const stopRetryMs = 250;
+/** musterd has 5 s to stop. */
+const stopTimeoutMs = 3000;
 
 /**
  * Keeps the presence record of this machine in etcd, on a lease that it renews until `close`.
@@ -72,11 +73,14 @@ export class Presence {
       },
       end: (session, reason) => this.#endSession(session, reason),
     });
-    this.system = systemReporter(
-      this.#record,
-      () => this.#session,
-      () => this.doubt(),
-    );
+    this.system = {
+      report: (system) => {
+        this.#record.system = system;
+        this.doubt();
+      },
+      goDown: (system, permission) =>
+        this.#record.goDown(() => this.#session, system, permission).finally(() => this.doubt()),
+    };
   }
 
   /** The id of the lease for this machine's records. null: the machine is not registered. */
@@ -151,11 +155,13 @@ export class Presence {
     if (session === null || facts === null) return;
     const { store, keys, clock } = this.#options;
     const sentAt = clock.monotonic();
-    const { lease: to, ttlSeconds } = await this.#retry(() => store.grantLease(awaySeconds));
+    const { lease: to, ttlSeconds } = await retryUnanswered(clock, () =>
+      store.grantLease(awaySeconds),
+    );
     const at = clock.now();
     const value = this.#record.encode({ ...facts, awaySince: at, at }, session.token);
     const options = { store, keys, machine: facts.id, value, from: session.lease, to };
-    await this.#retry(() => moveRecordsToLease(options));
+    await retryUnanswered(clock, () => moveRecordsToLease(options));
     this.#setTerm({ ttlMs: ttlSeconds * 1000 }, sentAt);
     this.#setSession(null);
   }
@@ -178,15 +184,11 @@ export class Presence {
     await this.close();
     const session = this.#session;
     if (session === null) return;
-    await this.#listeners.notifyEnd(this.#options.clock.monotonic(), session.ttlMs);
+    const { clock } = this.#options;
+    await this.#listeners.notifyEnd(clock.monotonic(), session.ttlMs);
     const options = { ...this.#options, machine: this.#currentFacts(), lease: session.lease };
-    await this.#retry(() => handOver(options));
+    await retryUnanswered(clock, () => handOver(options));
     this.#setSession(null);
-  }
-
-  /** etcd may be electing a leader, or restart as well, when musterd has to stop. */
-  #retry<T>(call: () => Promise<T>): Promise<T> {
-    return retryUnanswered(this.#options.clock, call);
   }
 
   /** Stops renewing the lease, which then ends by itself. */
@@ -355,5 +357,19 @@ export class Presence {
     }
     this.#session = session;
     this.#changed.call();
+  }
+}
+
+/** Retries a call for as long as a stop of musterd can wait, as etcd may be electing or restarting. */
+async function retryUnanswered<T>(clock: Clock, call: () => Promise<T>): Promise<T> {
+  const { signal } = new AbortController();
+  const beganAt = clock.monotonic();
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      if (isAnswer(error) || clock.monotonic() - beganAt >= stopTimeoutMs) throw error;
+    }
+    await clock.sleep(stopRetryMs, signal);
   }
 }

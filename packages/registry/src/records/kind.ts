@@ -64,3 +64,8 @@ export function paired<First extends string, Second extends string, T, const U e
 }
 
 export type RecordOf<K extends Kind> = K extends Kind<K['names'], infer T> ? T : never;
+
+/** Returns the parsed record, or null if the key does not exist or its value is damaged. */
+export function recordOrNull<T>(parsed: Parsed<T> | undefined): T | null {
+  return parsed?.type === 'parsed' ? parsed.record : null;
+}

@@ -1,6 +1,5 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Log, Unsubscribe } from '@muster/core';
-import { sleepUntilAborted } from './sleep.ts';
 import { get, NoAnswerError, oneKey } from './store.ts';
 import type { Store } from './store.ts';
 
@@ -112,7 +111,7 @@ export class MemberChoice<M extends Member> {
     const search = this.#search;
     if (search !== null) {
       const leftMs = search.beganAt + electionMs - clock.monotonic();
-      if (leftMs > 0) await sleepUntilAborted(clock, leftMs, [search.over.signal]);
+      if (leftMs > 0) await clock.sleep(leftMs, search.over.signal);
       if (!search.over.signal.aborted) return false;
     }
     return !this.#use.signal.aborted;
@@ -150,7 +149,7 @@ export class MemberChoice<M extends Member> {
     const isSlow = now - this.#slowAt < slow.forMs;
     // Calls that have waited for an election must not fail because of the longer grace.
     const slowGraceMs = Math.min(slow.graceMs, beganAt + electionMs - graceMs - now);
-    await sleepUntilAborted(clock, Math.max(graceMs, isSlow ? slowGraceMs : 0), [over.signal]);
+    await clock.sleep(Math.max(graceMs, isSlow ? slowGraceMs : 0), over.signal);
     const to = well.find((member) => member === this.#members.own) ?? well[0];
     if (over.signal.aborted || to === undefined) return;
     log?.info({ from: from.endpoint, to: to.endpoint }, 'a member of etcd fails; another is used');
@@ -162,7 +161,7 @@ export class MemberChoice<M extends Member> {
     const { clock } = this.#options;
     for (let failures = 1; !signal.aborted; failures += 1) {
       if (await this.#isWell(member)) return true;
-      await sleepUntilAborted(clock, backoffMs(failures, 50, maxProbePauseMs), [signal]);
+      await clock.sleep(backoffMs(failures, 50, maxProbePauseMs), signal);
     }
     return false;
   }
@@ -183,7 +182,7 @@ export class MemberChoice<M extends Member> {
       const askedAt = clock.monotonic();
       return (await this.#isWell(own)) && clock.monotonic() - askedAt < silenceMs;
     };
-    do await sleepUntilAborted(clock, returnEveryMs, [signal]);
+    do await clock.sleep(returnEveryMs, signal);
     while (!signal.aborted && !(await answersAtOnce()));
     if (signal.aborted) return;
     log?.info({ to: own.endpoint }, "this machine's own member of etcd is well, and is used");

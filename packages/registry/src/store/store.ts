@@ -1,6 +1,5 @@
 import { StoreUnavailableError } from '@muster/core';
-import type { Revision } from '@muster/core';
-import type { StoreMembers } from './members.ts';
+import type { EtcdMember, Revision } from '@muster/core';
 
 /**
  * The store as the rest of this package sees it: keys, revisions, leases and watches as in etcd.
@@ -286,4 +285,20 @@ export function revisionAt(event: KeyEvent): Revision {
 /** Whether etcd has refused a call because the user may not make it, or does not exist. */
 export function isPermissionDenied(error: unknown): boolean {
   return error instanceof Error && error.message.includes('etcdserver: permission denied');
+}
+
+/** Where a member of etcd runs. */
+export interface MemberLocation {
+  readonly id: string;
+  /** Host names or IP addresses, as this machine has to read them: `localhost` is this machine. */
+  readonly hosts: readonly string[];
+}
+
+/** The members of a store. Reads throw {StoreUnavailableError} if none of them answers. */
+export interface StoreMembers {
+  /** The host of the member that calls go to, which is therefore known to be reachable. */
+  hostInUse?(): string;
+  locate(): Promise<readonly MemberLocation[]>;
+  /** See `EtcdMembers.probe`. @param key - any key that this client may read */
+  probe(key: string): Promise<readonly EtcdMember[]>;
 }

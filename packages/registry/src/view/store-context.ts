@@ -1,6 +1,8 @@
 import type { Clock, Log } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core';
 import type { Keys } from '../records/keys.ts';
-import type { Store } from '../store/store.ts';
+import type { KeyRange, Page, Store } from '../store/store.ts';
+import { get } from '../store/store.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 
 /** All parts of one registry share these. */
@@ -10,4 +12,18 @@ export interface StoreContext {
   readonly keys: Keys;
   readonly clock: Clock;
   readonly log: Log;
+}
+
+/** Reads ranges at one revision. A store that was wiped must not answer that a record is gone. */
+export async function readFenced(
+  { store, identity }: StoreContext,
+  ranges: readonly KeyRange[],
+  limit = 0,
+): Promise<readonly Page[]> {
+  await identity.ensure();
+  const success = ranges.map((range) => get(range, { limit }));
+  const { succeeded, gets } = await store.txn({ compare: [identity.fence()], success });
+  if (succeeded) return gets;
+  await identity.verify();
+  throw new StoreUnavailableError('etcd: its data changed while it was read');
 }

@@ -1,4 +1,4 @@
-import { Listeners, StoreUntrustedError } from '@muster/core';
+import { Listeners, Mutex, StoreUntrustedError } from '@muster/core';
 import type {
   Clock,
   StoreIdentityRecord,
@@ -14,9 +14,9 @@ import { encodeCluster, parseCluster } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
 import { get, oneKey, put } from '../store/store.ts';
-import type { Compare, Get, Store, StoredKey, TxnResult } from '../store/store.ts';
-import type { LogPosition } from '../store/store.ts';
+import type { Compare, Get, LogPosition, Store, StoredKey, TxnResult } from '../store/store.ts';
 import { floorOf, logProblem, updateLog } from './store-log.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 /**
  * The version of the layout of keys and records. This musterd refuses a cluster with a newer one.
@@ -88,7 +88,7 @@ export class StoreIdentityCheck {
   #interruptions = 0;
   #savedRevision: Revision = 0;
   #savedAt = Number.NEGATIVE_INFINITY;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #saving = new Mutex();
 
   constructor(options: StoreIdentityOptions) {
     this.#options = options;
@@ -204,7 +204,7 @@ export class StoreIdentityCheck {
 
   async close(): Promise<void> {
     if (this.#known !== null && this.#distrust === null) this.#saveSoon(this.#known);
-    await this.#saving;
+    await this.#saving.idle();
   }
 
   async #load(): Promise<void> {
@@ -227,7 +227,8 @@ export class StoreIdentityCheck {
       await this.#createCluster();
       return;
     }
-    const restore = restoreIn(gets[1]?.keys[0]);
+    const storedRestore = gets[1]?.keys[0];
+    const restore = recordOrNull(storedRestore && parseRestore(storedRestore));
     const wanted = this.#known?.restore?.id;
     // The old store may still answer at the same address. That must not end the trust in the new one.
     const isOther = wanted !== undefined && restore?.id !== wanted;
@@ -239,18 +240,18 @@ export class StoreIdentityCheck {
     const log = problem === null ? await this.#readLog(restore) : null;
     this.#setProblem(problem ?? log?.problem ?? null);
     this.assertTrusted();
-    const record = stored === null ? null : parseCluster(stored);
-    if (stored === null || record?.type !== 'parsed') return;
-    this.#fence = stored.createRevision;
+    const cluster = stored && recordOrNull(parseCluster(stored));
+    if (cluster === null) return;
+    this.#fence = cluster.createRevision;
     const isFirst = this.#known === null;
     if (this.#known === null) {
       const acceptance = { acceptedAt: revision, keepsNoUnits: true } as const;
-      this.#known = { clusterId: record.record.id, revision, log: null, ...acceptance };
+      this.#known = { clusterId: cluster.id, revision, log: null, ...acceptance };
     }
     if (restore !== null) this.#recordRestore(this.#known, restore);
     this.seen(revision);
     this.#recordLog(this.#known, log?.position ?? null);
-    if (isFirst) await this.#saving;
+    if (isFirst) await this.#saving.idle();
   }
 
   #recordRestore(known: KnownCluster, restore: Restore): void {
@@ -374,8 +375,8 @@ export class StoreIdentityCheck {
     if (revision === this.#savedRevision) return;
     this.#savedAt = clock.monotonic();
     this.#savedRevision = revision;
-    this.#saving = this.#saving
-      .then(() => knownStore.save(record))
+    this.#saving
+      .run(() => knownStore.save(record))
       .catch((err: unknown) => {
         this.#savedRevision = 0;
         log.error({ err }, 'could not save which store this machine belongs to');
@@ -390,9 +391,4 @@ function recordOf({ log, restore, actedOn, ...rest }: KnownCluster): StoreIdenti
     ...(restore === undefined ? {} : { restore }),
     ...(actedOn === undefined ? {} : { actedOn }),
   };
-}
-
-function restoreIn(stored: StoredKey | undefined): Restore | null {
-  const parsed = stored && parseRestore(stored);
-  return parsed?.type === 'parsed' ? parsed.record : null;
 }
