@@ -8,7 +8,7 @@ const loadAge = () => import('age-encryption');
 /** The header has to end within this. A post-quantum recipient takes 1.6 kB of it. */
 const maxHeaderBytes = 1024 ** 2;
 
-export interface Encryption {
+interface Encryption {
   /** A key that also opens the file, so that it can be verified. It is stored nowhere. */
   readonly throwawayIdentity: string;
   encrypt(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
@@ -61,7 +61,7 @@ export async function encryptionFor(keys: readonly string[]): Promise<Encryption
  * @param identities - secret keys, or the texts of files with such keys
  * @throws {InvalidInputError} if no key opens it
  */
-export async function* decrypted(
+export async function* decryptBackup(
   reader: ByteReader,
   identities: readonly string[],
   label: string,

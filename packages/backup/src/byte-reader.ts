@@ -33,7 +33,7 @@ export class ByteReader {
   }
 }
 
-export async function joined(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+export async function concatChunks(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const all: Uint8Array[] = [];
   for await (const chunk of chunks) all.push(chunk);
   return Buffer.concat(all);

@@ -4,7 +4,7 @@ import type { Digest, FileEntry, Manifest } from '@muster/core/files';
  * The files of a backup, in their order. Each tree has a manifest and contents. The contents are
  * its files, one after the other, but without those that the backup has already.
  */
-export const names = {
+export const archiveNames = {
   manifest: 'manifest.json',
   snapshot: 'etcd.db',
   treeManifest: (digest: Digest): string => `files/${digest}/manifest`,
@@ -13,13 +13,13 @@ export const names = {
 } as const;
 
 /** A header of tar has this size, and the content of a file is padded to a multiple of it. */
-export const blockBytes = 512;
+export const tarBlockBytes = 512;
 
-export function paddingAfter(bytes: number): number {
-  return (blockBytes - (bytes % blockBytes)) % blockBytes;
+export function tarPaddingAfter(bytes: number): number {
+  return (tarBlockBytes - (bytes % tarBlockBytes)) % tarBlockBytes;
 }
 
-export function sumLine(sha256: string, name: string): string {
+export function checksumLine(sha256: string, name: string): string {
   return `${sha256}  ${name}\n`;
 }
 

@@ -27,13 +27,13 @@ export interface MissingTree {
 }
 
 /** Returns the format that a parsed `manifest.json` names. null: it names none. */
-export function formatOf(json: unknown): number | null {
+export function backupFormatOf(json: unknown): number | null {
   const { format } = fieldsOf(json);
   return typeof format === 'number' ? format : null;
 }
 
 /** Fields that this version does not know are allowed. */
-export function isManifest(json: unknown): json is BackupManifest {
+export function isBackupManifest(json: unknown): json is BackupManifest {
   const { format, parts, cluster, prefix, savedAt, versions, missingTrees = [] } = fieldsOf(json);
   const { id, name } = fieldsOf(cluster);
   const { muster, etcd } = fieldsOf(versions);

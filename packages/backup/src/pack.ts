@@ -5,12 +5,18 @@ import { selectFiles } from '@muster/core/files';
 import type { Manifest, Selection } from '@muster/core/files';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/header';
-import { blockBytes, ContentIndex, names, paddingAfter, sumLine } from './layout.ts';
+import {
+  archiveNames,
+  checksumLine,
+  ContentIndex,
+  tarBlockBytes,
+  tarPaddingAfter,
+} from './layout.ts';
 import type { BackupManifest } from './manifest.ts';
 
 type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-export interface BackupContents {
+interface BackupContents {
   readonly manifest: BackupManifest;
   /** `bytes` counts the checksum at its end too. */
   readonly snapshot: { readonly bytes: number; readonly chunks: Chunks };
@@ -42,7 +48,7 @@ async function* archiveOf(
 ): AsyncGenerator<Uint8Array> {
   let sums = '';
   async function* file(path: string, size: number, chunks: Chunks): AsyncGenerator<Uint8Array> {
-    const header = Buffer.alloc(blockBytes);
+    const header = Buffer.alloc(tarBlockBytes);
     const mtime = new Date(manifest.savedAt);
     new Header({ path, size, mtime, type: 'File', mode: 0o600, uid: 0, gid: 0 }).encode(header);
     yield header;
@@ -55,23 +61,27 @@ async function* archiveOf(
       yield chunk;
     }
     if (bytes !== size) throw new Error(`${path} has ${bytes} bytes instead of ${size}`);
-    yield Buffer.alloc(paddingAfter(size));
-    sums += sumLine(hash.digest('hex'), path);
+    yield Buffer.alloc(tarPaddingAfter(size));
+    sums += checksumLine(hash.digest('hex'), path);
   }
   const small = (path: string, content: Uint8Array): Chunks =>
     file(path, content.length, [content]);
 
-  yield* small(names.manifest, Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`));
-  yield* file(names.snapshot, snapshot.bytes, snapshot.chunks);
+  yield* small(archiveNames.manifest, Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`));
+  yield* file(archiveNames.snapshot, snapshot.bytes, snapshot.chunks);
   const index = new ContentIndex();
   for await (const tree of trees) {
     const { digest, encoded } = tree.manifest;
-    yield* small(names.treeManifest(digest), encoded);
+    yield* small(archiveNames.treeManifest(digest), encoded);
     const { files, bytes } = index.add(tree.manifest);
     const wanted = new Set(files);
     const selection = selectFiles(tree.manifest, (entry) => wanted.has(entry));
-    yield* file(names.treeContents(digest), bytes, inflate(tree.send(selection), files, signal));
+    yield* file(
+      archiveNames.treeContents(digest),
+      bytes,
+      inflate(tree.send(selection), files, signal),
+    );
   }
-  yield* small(names.sums, Buffer.from(sums));
-  yield Buffer.alloc(2 * blockBytes);
+  yield* small(archiveNames.sums, Buffer.from(sums));
+  yield Buffer.alloc(2 * tarBlockBytes);
 }

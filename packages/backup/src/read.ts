@@ -7,14 +7,20 @@ import { InvalidInputError, messageOf, MusterError } from '@muster/core';
 import { parseManifest, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/header';
-import { decrypted, isEncrypted } from './age.ts';
-import { ByteReader, joined } from './byte-reader.ts';
-import { blockBytes, ContentIndex, names, paddingAfter, sumLine } from './layout.ts';
-import { backupFormat, formatOf, isManifest } from './manifest.ts';
+import { decryptBackup, isEncrypted } from './age.ts';
+import { ByteReader, concatChunks } from './byte-reader.ts';
+import {
+  archiveNames,
+  checksumLine,
+  ContentIndex,
+  tarBlockBytes,
+  tarPaddingAfter,
+} from './layout.ts';
+import { backupFormat, backupFormatOf, isBackupManifest } from './manifest.ts';
 import type { BackupManifest } from './manifest.ts';
-import { checkedSnapshot, isSnapshot } from './snapshot-check.ts';
+import { checkedSnapshot, isEtcdSnapshot } from './snapshot-check.ts';
 
-export interface ReadOptions {
+export interface ReadBackupOptions {
   readonly path: string;
   /** How errors name the file. Default: `path`. */
   readonly label?: string;
@@ -44,7 +50,7 @@ export interface CheckedBackup {
 const overheadBytes = { inode: 4096, name: 200 };
 
 /** Takes the parts of a backup. They are not known to be sound before the reading has ended. */
-export interface PartSink {
+interface PartSink {
   /** @param bytes - the size of the part, or a lower bound of it */
   snapshot(chunks: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
   tree(manifest: Manifest, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
@@ -54,12 +60,15 @@ export interface PartSink {
  * Reads a backup or a plain snapshot to its end and checks it. It writes nothing.
  * @throws {InvalidInputError} with what is wrong, and the remedy
  */
-export function checkBackup(options: ReadOptions): Promise<CheckedBackup> {
+export function checkBackup(options: ReadBackupOptions): Promise<CheckedBackup> {
   return readBackup(options, { snapshot: drain, tree: (_, contents) => drain(contents) });
 }
 
 /** Like `checkBackup`, but the parts go to `sink`. */
-export async function readBackup(options: ReadOptions, sink: PartSink): Promise<CheckedBackup> {
+export async function readBackup(
+  options: ReadBackupOptions,
+  sink: PartSink,
+): Promise<CheckedBackup> {
   const { path, label = path, identities, onProgress, signal } = options;
   const unreadable = (error: unknown): never => {
     throw new InvalidInputError(`cannot read ${label}: ${messageOf(error)}`, { cause: error });
@@ -93,15 +102,15 @@ export async function readBackup(options: ReadOptions, sink: PartSink): Promise<
   try {
     const whole = new ByteReader(layer(raw()));
     let reader = whole;
-    if (isEncrypted(await reader.peek(blockBytes), label)) {
-      reader = new ByteReader(layer(decrypted(reader, identities, label)));
+    if (isEncrypted(await reader.peek(tarBlockBytes), label)) {
+      reader = new ByteReader(layer(decryptBackup(reader, identities, label)));
     }
     if ((await reader.peek(2)).toString('hex') === '1f8b') {
       const gunzip = createGunzip({ chunkSize: 256 * 1024 });
       // An error destroys the gzip stream, and so reaches its reader.
       reader = new ByteReader(layer(pipeline(reader.take(), gunzip, () => undefined)));
     }
-    const parts = isSnapshot(await reader.peek(blockBytes))
+    const parts = isEtcdSnapshot(await reader.peek(tarBlockBytes))
       ? await readSnapshot(reader, size, sink, label)
       : await readArchive(new TarReader(reader, label), sink, label);
     // The checksums of gzip and age come last.
@@ -137,9 +146,9 @@ async function readSnapshot(
 }
 
 async function readArchive(tar: TarReader, sink: PartSink, label: string): Promise<Parts> {
-  if ((await tar.nextName()) !== names.manifest) throw notBackup(label);
-  const manifest = manifestIn(await tar.small(names.manifest), label);
-  const snapshot = await tar.open(names.snapshot);
+  if ((await tar.nextName()) !== archiveNames.manifest) throw notBackup(label);
+  const manifest = manifestIn(await tar.small(archiveNames.manifest), label);
+  const snapshot = await tar.open(archiveNames.snapshot);
   const checked = checkedSnapshot(snapshot.chunks, () => damaged(label));
   await sink.snapshot(checked, snapshot.bytes);
   const index = new ContentIndex();
@@ -147,8 +156,8 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
   for (;;) {
     const [, digest] = /^files\/([0-9a-f]{64})\//.exec((await tar.nextName()) ?? '') ?? [];
     if (digest === undefined) break;
-    const tree = treeIn(await tar.small(names.treeManifest(digest)), digest, label);
-    const { chunks, bytes } = await tar.open(names.treeContents(digest));
+    const tree = treeIn(await tar.small(archiveNames.treeManifest(digest)), digest, label);
+    const { chunks, bytes } = await tar.open(archiveNames.treeContents(digest));
     const added = index.add(tree);
     if (bytes !== added.bytes) throw damaged(label);
     await sink.tree(tree, chunks, bytes);
@@ -158,7 +167,7 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
     trees.push({ digest, bytes: tree.bytes, diskBytes: bytes + encoded.length + overhead });
   }
   const { sums } = tar;
-  if ((await tar.small(names.sums)).toString() !== sums) throw damaged(label);
+  if ((await tar.small(archiveNames.sums)).toString() !== sums) throw damaged(label);
   return { manifest, snapshotBytes: snapshot.bytes, trees };
 }
 
@@ -182,19 +191,19 @@ class TarReader {
   async open(name: string): Promise<{ bytes: number; chunks: AsyncIterable<Uint8Array> }> {
     const header = await this.#nextHeader();
     if (header?.path !== name || header.size === undefined) throw damaged(this.#label);
-    await drain(this.#reader.take(blockBytes));
+    await drain(this.#reader.take(tarBlockBytes));
     return { bytes: header.size, chunks: this.#content(name, header.size) };
   }
 
   async small(name: string): Promise<Buffer> {
     const { bytes, chunks } = await this.open(name);
     if (bytes > treeLimits.manifestBytes) throw damaged(this.#label);
-    return joined(chunks);
+    return concatChunks(chunks);
   }
 
   /** null: the next block is not the header of a regular file. */
   async #nextHeader(): Promise<Header | null> {
-    const block = await this.#reader.peek(blockBytes);
+    const block = await this.#reader.peek(tarBlockBytes);
     try {
       const header = new Header(block);
       return header.cksumValid && header.type === 'File' ? header : null;
@@ -212,8 +221,8 @@ class TarReader {
       yield chunk;
     }
     if (bytes < size) throw damaged(this.#label);
-    await drain(this.#reader.take(paddingAfter(size)));
-    this.sums += sumLine(hash.digest('hex'), name);
+    await drain(this.#reader.take(tarPaddingAfter(size)));
+    this.sums += checksumLine(hash.digest('hex'), name);
   }
 }
 
@@ -224,8 +233,8 @@ function manifestIn(text: Buffer, label: string): BackupManifest {
   } catch {
     throw damaged(label);
   }
-  if (isManifest(json)) return json;
-  const format = formatOf(json) ?? 0;
+  if (isBackupManifest(json)) return json;
+  const format = backupFormatOf(json) ?? 0;
   if (format <= backupFormat) throw notBackup(label);
   throw new InvalidInputError(
     `${label} has format ${format}, and this muster reads only format ${backupFormat}: install a newer muster`,

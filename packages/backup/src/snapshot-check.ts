@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 const hashBytes = 32;
 
 /** Tells whether a file begins like etcd's database. */
-export function isSnapshot(start: Buffer): boolean {
+export function isEtcdSnapshot(start: Buffer): boolean {
   return start.toString('hex', 16, 20) === 'edda0ced';
 }
 

@@ -7,9 +7,9 @@ import type { FileEntry, FileStream, Selection, TreeStore } from '@muster/core/f
 import { packFiles } from '@muster/files';
 import { ContentIndex } from './layout.ts';
 import { readBackup } from './read.ts';
-import type { CheckedBackup, ReadOptions } from './read.ts';
+import type { CheckedBackup, ReadBackupOptions } from './read.ts';
 
-export interface UnpackOptions extends ReadOptions {
+interface UnpackOptions extends ReadBackupOptions {
   /** It is created if it is missing. `etcd.db` and `trees/` in it are replaced. */
   readonly directory: string;
 }

@@ -17,15 +17,15 @@ import { parseMaintenance } from './records/maintenance-codec.ts';
 import { parseRestore } from './records/restore-codec.ts';
 import type { ConnectivityTracker } from './store/connectivity.ts';
 import { Informer } from './view/informer.ts';
-import { RecentFiles } from './view/recent-files.ts';
-import type { Change } from './view/diff.ts';
+import { UnitFileCache } from './view/unit-file-cache.ts';
+import type { KeyChange } from './view/diff.ts';
 import type { Presence } from './presence/presence.ts';
 import { StateWriter } from './presence/state-writer.ts';
-import { get, inParts, oneKey } from './store/store.ts';
+import { get, inChunks, oneKey } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
 import type { StoreContext } from './view/store-context.ts';
 
-export interface AgentRegistryOptions extends StoreContext {
+interface AgentRegistryOptions extends StoreContext {
   readonly machineId: string;
   readonly presence: Presence;
   readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
@@ -43,7 +43,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
   readonly #informer: Informer;
   readonly #states: StateWriter;
-  readonly #recentFiles = new RecentFiles();
+  readonly #recentFiles = new UnitFileCache();
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
@@ -77,7 +77,7 @@ export class StoreAgentRegistry implements AgentRegistry {
         keys.range('release', machineId),
       ],
       clusterKey: keys.cluster,
-      givesWay: true,
+      backsOffWhenBusy: true,
       apply: (changes) => this.#apply(changes),
     });
     const changed = (): void => this.#changed.call();
@@ -156,7 +156,7 @@ export class StoreAgentRegistry implements AgentRegistry {
       if (text === undefined) missing.push(hash);
       else files.set(hash, text);
     }
-    for (const chunk of inParts(missing, filesPerTxn)) {
+    for (const chunk of inChunks(missing, filesPerTxn)) {
       const { gets } = await store.txn({
         success: chunk.map((hash) => get(oneKey(keys.file(hash)))),
       });
@@ -213,7 +213,7 @@ export class StoreAgentRegistry implements AgentRegistry {
     return isOlder || !this.#informer.hasRead(this.#requiredRead);
   }
 
-  #apply(changes: readonly Change[]): void {
+  #apply(changes: readonly KeyChange[]): void {
     this.#snapshot = null;
     for (const { key, stored } of changes) {
       const path = this.#options.keys.path(key);

@@ -1,12 +1,12 @@
 import type {
   AssignmentStore,
+  CachedAssignments,
   Clock,
-  StoreIdentityStore,
-  StoreIdentityRecord,
   LeaseRecord,
   LeaseStore,
   Log,
-  CachedAssignments,
+  StoreIdentityRecord,
+  StoreIdentityStore,
 } from '@muster/core';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
 import type { MemoryStore } from './memory/memory-store.ts';
@@ -15,7 +15,7 @@ import { realClock } from './store/real-clock.ts';
 import { openRegistryOn } from './registry.ts';
 import type { Registry } from './registry.ts';
 
-export interface FakeRegistryOptions {
+interface FakeRegistryOptions {
   readonly machineId: string;
   /** Default: real time. */
   readonly clock?: Clock;

@@ -39,5 +39,5 @@ export type {
 export { commitWholeLog } from './members/commit-log.ts';
 export { RestoredData } from './members/restored-data.ts';
 export type { SavedCluster } from './members/restored-data.ts';
-export { glanceAtStore } from './view/glance-at-store.ts';
-export type { StoreGlance } from './view/glance-at-store.ts';
+export { glanceAtStore } from './view/peek-at-store.ts';
+export type { StoreGlance } from './view/peek-at-store.ts';

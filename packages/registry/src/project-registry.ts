@@ -3,10 +3,14 @@ import { limitsIn } from '@muster/core/confinement';
 import type { HostClaim } from '@muster/core/routes';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
 import { parseLimits } from './records/project-codec.ts';
-import { fileChanges, limitsChange, switchChange } from './records/project-writes.ts';
+import {
+  projectLimitsWrite,
+  revisionSwitchWrite,
+  unitFileWrites,
+} from './records/project-writes.ts';
 import { get, oneKey } from './store/store.ts';
 import type { KeyRange } from './store/store.ts';
-import type { SharedView } from './view/cluster-view.ts';
+import type { SharedClusterView } from './view/cluster-view.ts';
 import type { StoreContext } from './view/store-context.ts';
 import { recordOrNull } from './records/kind.ts';
 
@@ -21,7 +25,7 @@ interface Writes {
 }
 
 export function projectRegistry(
-  { identity, store, keys, view }: StoreContext & { readonly view: SharedView },
+  { identity, store, keys, view }: StoreContext & { readonly view: SharedClusterView },
   writes: Writes,
 ): ProjectRegistry {
   const read = async (ranges: readonly KeyRange[]) => {
@@ -36,9 +40,11 @@ export function projectRegistry(
       const found = await read([keys.project(name), keys.limits(name), keys.lastClaim].map(oneKey));
       return Math.max(0, ...found.map(({ modRevision }) => modRevision));
     },
-    storeFiles: async (files) => void (await writes.plain(fileChanges(keys, files))),
+    storeFiles: async (files) => void (await writes.plain(unitFileWrites(keys, files))),
     switchTo: async (change, claim) =>
-      revisionOf(await writes.ofUnits([switchChange(keys, change)], claim, change.passesHold)),
+      revisionOf(
+        await writes.ofUnits([revisionSwitchWrite(keys, change)], claim, change.passesHold),
+      ),
     limits: async () => {
       if (view.isLoaded()) return limitsIn((await view.open()).snapshot());
       const entries = (await read([keys.range('limits')])).map((stored) => {
@@ -47,6 +53,6 @@ export function projectRegistry(
       });
       return new Map(entries);
     },
-    writeLimits: async (write) => revisionOf(await writes.plain([limitsChange(keys, write)])),
+    writeLimits: async (write) => revisionOf(await writes.plain([projectLimitsWrite(keys, write)])),
   };
 }

@@ -7,14 +7,14 @@ import type {
   Clock,
   Credential,
   EtcdMembers,
-  StoreIdentityRecord,
-  StoreIdentityStore,
   Leader,
   Log,
   MachineLeases,
   Maintenance,
   Revision,
   StoreConnectivity,
+  StoreIdentityRecord,
+  StoreIdentityStore,
   UnitRegistry,
   Unsubscribe,
   WatchedRecords,
@@ -30,7 +30,7 @@ import { readLeader, StoreCampaign } from './leader/campaign.ts';
 import type { Candidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import type { EtcdOptions } from './etcd/etcd-store.ts';
-import { SharedView } from './view/cluster-view.ts';
+import { SharedClusterView } from './view/cluster-view.ts';
 import { ConnectivityTracker, renewalGraceMs, withConnectivity } from './store/connectivity.ts';
 import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
@@ -92,7 +92,7 @@ export interface Registry {
   close(): Promise<void>;
 }
 
-export interface RegistryOptions {
+interface RegistryOptions {
   /** The prefix of all keys, such as `/muster`. */
   readonly prefix: string;
   readonly machineId: string;
@@ -148,7 +148,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const probe: EtcdMembers['probe'] = async () => (await bare.members?.probe(keys.cluster)) ?? [];
   const presence = new Presence({ ...common, machineId, probeMembers: probe, ...renewals });
   const agent = new StoreAgentRegistry({ ...common, machineId, presence, ...reads });
-  const view = new SharedView({ ...common, ...reads });
+  const view = new SharedClusterView({ ...common, ...reads });
   // The history uses the store without the connectivity tracker. Its readers must not affect
   // whether this machine counts as connected.
   const history = new StoreHistory({ ...common, store: seen, closing: closing.signal });

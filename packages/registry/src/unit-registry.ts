@@ -25,17 +25,17 @@ import { StoreUnavailableError, templateOf } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy, ReleaseWrite, Restore } from '@muster/core/recovery';
 import type { HostClaim } from '@muster/core/routes';
-import { writeWithClaim } from './records/claim-writes.ts';
+import { writeWithHostClaim } from './records/claim-writes.ts';
 import { encodeChange, parseChange } from './records/change-codec.ts';
 import { recordWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
-import type { SharedView } from './view/cluster-view.ts';
+import type { SharedClusterView } from './view/cluster-view.ts';
 import {
   encodePolicy,
   encodeSettings,
   parseAssignment,
-  parsePlacement,
   parseMachine,
+  parsePlacement,
   parseUnit,
 } from './records/codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
@@ -48,15 +48,15 @@ import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { encodeRestore, releaseWrite } from './records/restore-codec.ts';
-import { homesChange, lossChange, unitChange } from './records/unit-writes.ts';
+import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
-import { CompactedError, get, inParts, oneKey, put } from './store/store.ts';
-import type { Page, StoredKey } from './store/store.ts';
-import { HoldGuard } from './view/hold-guard.ts';
+import { CompactedError, get, inChunks, oneKey, put } from './store/store.ts';
+import type { RangePage, StoredKey } from './store/store.ts';
+import { RestoreHoldGuard } from './view/hold-guard.ts';
 import type { StoreContext } from './view/store-context.ts';
 
-export interface UnitRegistryOptions extends StoreContext {
-  readonly view: SharedView;
+interface UnitRegistryOptions extends StoreContext {
+  readonly view: SharedClusterView;
   readonly history: History;
 }
 
@@ -73,12 +73,12 @@ export class StoreUnitRegistry implements UnitRegistry {
   readonly notify: UnitRegistry['notify'];
   readonly trees: UnitRegistry['trees'];
   readonly #options: UnitRegistryOptions;
-  readonly #hold: HoldGuard;
+  readonly #hold: RestoreHoldGuard;
   readonly projects: ProjectRegistry;
 
   constructor(options: UnitRegistryOptions) {
     this.#options = options;
-    this.#hold = new HoldGuard(options);
+    this.#hold = new RestoreHoldGuard(options);
     this.credentials = new StoreCredentialRegistry({ ...options, write: this.#one.bind(this) });
     this.notify = notifyRegistry(options, (change) => this.#one(change));
     this.projects = projectRegistry(options, {
@@ -160,7 +160,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     const needed = new Set(texts.filter((key) => typeof key === 'string'));
     const found = needed.size === 0 ? null : await this.#read([...needed]);
     const changes = writes.map((write, i) => {
-      const [change, key] = [unitChange(keys, write), texts[i]];
+      const [change, key] = [unitRecordWrite(keys, write), texts[i]];
       // No key has this create revision, so a text that is gone makes a conflict.
       return key
         ? { ...change, whileExists: [found?.get(key) ?? { key, createRevision: 1 }] }
@@ -206,7 +206,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
-    const outcomes = await this.#write(losses.map((write) => lossChange(keys, write)));
+    const outcomes = await this.#write(losses.map((write) => machineLossWrite(keys, write)));
     return outcomes.map(toResult);
   }
 
@@ -220,7 +220,7 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult> {
-    const result = await this.#one(homesChange(this.#options.keys, homes.slice(0, homesPerTxn)));
+    const result = await this.#one(homesWrite(this.#options.keys, homes.slice(0, homesPerTxn)));
     const rest = homes.slice(homesPerTxn);
     return result.type === 'written' && rest.length > 0 ? this.writeHomes(rest) : result;
   }
@@ -286,7 +286,9 @@ export class StoreUnitRegistry implements UnitRegistry {
   async #changeUnits(changes: ConditionalWrite[], claim?: HostClaim, onlyStops = false) {
     const write = (some: readonly ConditionalWrite[]) => this.#write(some, true, onlyStops);
     const access = { keys: this.#options.keys, read: this.#read.bind(this), write };
-    return (await (claim ? writeWithClaim(access, changes, claim) : write(changes))).map(toResult);
+    return (await (claim ? writeWithHostClaim(access, changes, claim) : write(changes))).map(
+      toResult,
+    );
   }
 
   async #one(change: ConditionalWrite, changesUnits = false): Promise<UnitWriteResult> {
@@ -360,8 +362,8 @@ export class StoreUnitRegistry implements UnitRegistry {
   async #read(keys: readonly string[], revision?: number): Promise<Map<string, StoredKey>> {
     const { store } = this.#options;
     const at = revision === undefined ? {} : { revision };
-    const pages: Page[] = [];
-    for (const chunk of inParts(keys, getsPerTxn)) {
+    const pages: RangePage[] = [];
+    for (const chunk of inChunks(keys, getsPerTxn)) {
       const { gets } = await store.txn({ success: chunk.map((key) => get(oneKey(key), at)) });
       pages.push(...gets);
     }

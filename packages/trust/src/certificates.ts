@@ -2,7 +2,14 @@ import { isMachineRole } from '@muster/core';
 import type { AccessRegistry, Authorities, Authority, Holder, Origin } from '@muster/core';
 import type { Applicant, Credentials } from '@muster/protocol';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
-import { anyMachineName, domain, etcdUserOf, machineName, serverName, serverUrl } from './names.ts';
+import {
+  anyMachineName,
+  certificateDomain,
+  etcdUserOf,
+  machineName,
+  serverName,
+  serverUrl,
+} from './names.ts';
 import { beginningOf, certificateLifeMs } from './validity.ts';
 import { createAuthority, sign, signWithBeginning } from './x509.ts';
 
@@ -62,7 +69,7 @@ function dnsNamesOf({ name, role, hostname }: Holder): string[] {
   const names = [machineName(name), anyMachineName];
   if (role === 'worker') return names;
   const host = (hostname ?? '').toLowerCase();
-  const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(domain);
+  const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(certificateDomain);
   return [...names, serverName, ...(isUsable ? [host] : [])];
 }
 

@@ -1,6 +1,6 @@
 import type { Authority } from '@muster/core';
 import { createSerial, nodeCrypto } from './keys.ts';
-import { algorithm, importKeys, load } from './x509-library.ts';
+import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 import { createAuthority } from './x509.ts';
 
 const dayMs = 24 * 3600_000;
@@ -24,7 +24,7 @@ export async function issueForHost(
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
 ): Promise<string> {
-  const x509 = load();
+  const x509 = loadX509();
   const signer = await importKeys(authority.key);
   const publicKey = new x509.PublicKey(spki.toString('base64'));
   const cert = await x509.X509CertificateGenerator.create({
@@ -33,7 +33,7 @@ export async function issueForHost(
     issuer: new x509.X509Certificate(authority.cert).subjectName,
     notBefore: new Date(now - dayMs),
     notAfter: new Date(now + lifeMs),
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
     publicKey,
     signingKey: signer.privateKey,
     extensions: [
@@ -50,13 +50,13 @@ export async function issueForHost(
 
 /** Returns a PKCS #10 request for a host in DER. */
 export async function createHostRequest(key: string, host: string): Promise<Buffer> {
-  const x509 = load();
+  const x509 = loadX509();
   const name = commonNameOf(host);
   const isCritical = name.length === 0;
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name,
     keys: await importKeys(key),
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
     extensions: [
       new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: host }], isCritical),
     ],

@@ -2,12 +2,12 @@
 export const apiPort = 7450;
 
 /** These DNS names exist only in certificates. Nobody looks them up. */
-export const domain = 'muster.internal';
+export const certificateDomain = 'muster.internal';
 export const serverName = 'server.muster.internal';
 export const anyMachineName = 'machine.muster.internal';
 
 export function machineName(id: string): string {
-  return `${id}.${domain}`;
+  return `${id}.${certificateDomain}`;
 }
 
 export function serverUrl(address: string, port = apiPort): string {

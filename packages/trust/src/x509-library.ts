@@ -4,10 +4,10 @@ import type { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
 import { nodeCrypto, publicKeyOf } from './keys.ts';
 
-export const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+export const ecdsaP256 = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
 /** The library is large and seldom needed, so it is loaded on demand. */
-export function load(): typeof X509 {
+export function loadX509(): typeof X509 {
   return require('@peculiar/x509');
 }
 
@@ -15,7 +15,7 @@ export async function importKeys(key: string): Promise<webcrypto.CryptoKeyPair> 
   const { subtle, createPrivateKey } = nodeCrypto();
   const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' });
   return {
-    privateKey: await subtle.importKey('pkcs8', der, algorithm, false, ['sign']),
-    publicKey: await subtle.importKey('spki', publicKeyOf(key), algorithm, true, ['verify']),
+    privateKey: await subtle.importKey('pkcs8', der, ecdsaP256, false, ['sign']),
+    publicKey: await subtle.importKey('spki', publicKeyOf(key), ecdsaP256, true, ['verify']),
   };
 }

@@ -1,7 +1,7 @@
 import { generationOf, InvalidInputError } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey, createSerial, nodeCrypto } from './keys.ts';
-import { algorithm, importKeys, load } from './x509-library.ts';
+import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 
 /** The fields of a certificate. Times are in ms since the epoch. */
 export interface CertificateContent {
@@ -21,7 +21,7 @@ export async function createAuthority(
   commonName: string,
   { from, until }: Pick<CertificateContent, 'from' | 'until'>,
 ): Promise<Authority> {
-  const x509 = load();
+  const x509 = loadX509();
   const key = createKey();
   const keys = await importKeys(key);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
@@ -29,7 +29,7 @@ export async function createAuthority(
     name: [{ O: ['muster'] }, { CN: [commonName] }],
     notBefore: new Date(from),
     notAfter: new Date(until),
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
     keys,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
@@ -42,7 +42,7 @@ export async function createAuthority(
 
 /** Returns the certificate as PEM. */
 export async function sign(authority: Authority, content: CertificateContent): Promise<string> {
-  const x509 = load();
+  const x509 = loadX509();
   const keys = await importKeys(authority.key);
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
   const names = [
@@ -56,7 +56,7 @@ export async function sign(authority: Authority, content: CertificateContent): P
     issuer: new x509.X509Certificate(authority.cert).subjectName,
     notBefore: new Date(content.from),
     notAfter: new Date(content.until),
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
     publicKey: new x509.PublicKey(content.publicKey.toString('base64')),
     signingKey: keys.privateKey,
     extensions: [
@@ -76,7 +76,7 @@ export async function signWithBeginning(
   pem: string,
   from: number,
 ): Promise<string> {
-  const x509 = load();
+  const x509 = loadX509();
   const former = new x509.X509Certificate(pem);
   const cert = await x509.X509CertificateGenerator.create({
     serialNumber: createSerial(generationOf(former.serialNumber)),
@@ -84,7 +84,7 @@ export async function signWithBeginning(
     issuer: former.issuerName,
     notBefore: new Date(from),
     notAfter: former.notAfter,
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
     publicKey: former.publicKey,
     signingKey: (await importKeys(authority.key)).privateKey,
     extensions: former.extensions,
@@ -94,11 +94,11 @@ export async function signWithBeginning(
 
 /** Returns a PKCS #10 request as PEM. It proves that its sender has the private key. */
 export async function createSigningRequest(key: string): Promise<string> {
-  const x509 = load();
+  const x509 = loadX509();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name: 'O=muster',
     keys: await importKeys(key),
-    signingAlgorithm: algorithm,
+    signingAlgorithm: ecdsaP256,
   });
   return request.toString('pem');
 }
@@ -108,7 +108,7 @@ export async function createSigningRequest(key: string): Promise<string> {
  * @throws {InvalidInputError}
  */
 export async function readSigningRequest(pem: string): Promise<Buffer> {
-  const x509 = load();
+  const x509 = loadX509();
   const problem = 'request must be a PKCS #10 request in PEM, signed with its own P-256 key';
   try {
     const request = new x509.Pkcs10CertificateRequest(pem);

@@ -1,11 +1,11 @@
 import { Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import { Mutex } from '@muster/core';
-import { operations } from './operations.ts';
-import type { Operations } from './operations.ts';
+import { createDiskOperations } from './operations.ts';
+import type { DiskOperations } from './operations.ts';
 
 /** One call reads or writes at most this much, so that transfers take turns. */
-export const batchLimits = { bytes: 512 * 1024, files: 64 } as const;
+export const diskBatchLimits = { bytes: 512 * 1024, files: 64 } as const;
 
 const idleMs = 5_000;
 
@@ -21,13 +21,13 @@ interface Answer<T> {
   readonly failure?: { readonly message: string; readonly code: unknown };
 }
 
-type Result<K extends keyof Operations> = Awaited<ReturnType<Operations[K]>>;
+type Result<K extends keyof DiskOperations> = Awaited<ReturnType<DiskOperations[K]>>;
 
 /**
- * Runs `operations` in a worker thread. Synchronous calls cost a third of what promises do, and
+ * Runs `createDiskOperations` in a worker thread. Synchronous calls cost a third of what promises do, and
  * there they do not delay the event loop. The thread exists only while there is work.
  */
-export class Disk {
+export class DiskWorker {
   readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();
   #worker: Worker | null = null;
   #buffer: Uint8Array | null = null;
@@ -35,7 +35,10 @@ export class Disk {
   #idleTimer: NodeJS.Timeout | undefined;
   #lastId = 0;
 
-  run<K extends keyof Operations>(name: K, ...args: Parameters<Operations[K]>): Promise<Result<K>> {
+  run<K extends keyof DiskOperations>(
+    name: K,
+    ...args: Parameters<DiskOperations[K]>
+  ): Promise<Result<K>> {
     return new Promise((resolve, reject) => {
       const worker = (this.#worker ??= this.#start());
       const id = (this.#lastId += 1);
@@ -62,12 +65,12 @@ export class Disk {
   }
 
   #sharedBuffer(): Uint8Array {
-    return (this.#buffer ??= new Uint8Array(new SharedArrayBuffer(batchLimits.bytes)));
+    return (this.#buffer ??= new Uint8Array(new SharedArrayBuffer(diskBatchLimits.bytes)));
   }
 
   #start(): Worker {
     const source = `const { parentPort, workerData } = require('node:worker_threads');
-      (${String(serve)})(parentPort, (${String(operations)})(require('node:fs'), workerData));`;
+      (${String(serve)})(parentPort, (${String(createDiskOperations)})(require('node:fs'), workerData));`;
     const worker = new Worker(source, {
       eval: true,
       workerData: this.#sharedBuffer(),
@@ -114,7 +117,7 @@ export function* batchesOf<T>(items: readonly T[], size = 1_000): Generator<read
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
 }
 
-export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
+export function hasErrorCode(error: unknown, ...codes: readonly string[]): boolean {
   const isCoded = typeof error === 'object' && error !== null && 'code' in error;
   return isCoded && codes.includes(String(error.code));
 }

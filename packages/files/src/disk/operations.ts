@@ -2,32 +2,32 @@ import type * as Fs from 'node:fs';
 import type { ManifestEntry } from '@muster/core/files';
 
 /** Bytes of a file. The parts of one call follow each other in the shared buffer. */
-export interface Part {
+export interface FileSlice {
   readonly path: string;
   readonly offset: number;
   readonly length: number;
 }
 
-export interface WrittenPart extends Part {
+export interface FileSliceWrite extends FileSlice {
   /** The file is complete and verified: it is synced and gets this name. `time` is in seconds. */
   readonly finish?: { readonly path: string; readonly mode: number; readonly time: number };
 }
 
 /** An entry at its absolute path. A file is a hard link to `target`. */
-export interface Placement {
+export interface EntryPlacement {
   readonly type: ManifestEntry['type'];
   readonly path: string;
   readonly target: string;
 }
 
 /** A file gets this time in seconds, or a later second than the file that it replaces. */
-export interface Touch {
+export interface MtimeUpdate {
   readonly path: string;
   readonly time: number;
   readonly replaced: string | null;
 }
 
-export type Operations = ReturnType<typeof operations>;
+export type DiskOperations = ReturnType<typeof createDiskOperations>;
 
 /**
  * The calls of the worker thread. No call keeps a file open, so the thread can end between any two.
@@ -35,7 +35,7 @@ export type Operations = ReturnType<typeof operations>;
  * The thread gets the text of this function, which therefore may use only its arguments and the
  * globals. That way it is the same from sources, in a bundle and in the single executable.
  */
-export function operations(fs: typeof Fs, buffer: Uint8Array) {
+export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants;
   /** etcd may share the disk, and its own syncs would wait behind gigabytes of unwritten data. */
   const syncEveryBytes = 32 * 1024 ** 2;
@@ -100,14 +100,14 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
   const statOf = (path: string): Fs.Stats | undefined =>
     unless(damageCodes, () => fs.lstatSync(path, { throwIfNoEntry: false }));
 
-  function isInPlace({ type, path, target }: Placement): boolean {
+  function isInPlace({ type, path, target }: EntryPlacement): boolean {
     const stats = statOf(path);
     if (type === 'folder') return stats?.isDirectory() === true;
     if (type === 'file') return stats?.isFile() === true;
     return stats?.isSymbolicLink() === true && fs.readlinkSync(path) === target;
   }
 
-  function create({ type, path, target }: Placement): void {
+  function create({ type, path, target }: EntryPlacement): void {
     if (type === 'file') return fs.linkSync(target, path);
     if (type === 'link') return fs.symlinkSync(target, path);
     fs.mkdirSync(path);
@@ -116,7 +116,7 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
   }
 
   /** A file is replaced in one step, so that a running unit always finds one. */
-  function replace(entry: Placement, spare: string): void {
+  function replace(entry: EntryPlacement, spare: string): void {
     // Another repair may have made the folder meanwhile.
     if (entry.type !== 'file' && isInPlace(entry)) return;
     if (entry.type !== 'file' || statOf(entry.path)?.isDirectory() === true) {
@@ -164,10 +164,10 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
         (path) => unless(damageCodes, () => fs.lstatSync(path, { bigint: true }).ino) ?? null,
       ),
 
-    areInPlace: (entries: readonly Placement[]): boolean[] => entries.map(isInPlace),
+    areInPlace: (entries: readonly EntryPlacement[]): boolean[] => entries.map(isInPlace),
 
     /** Returns for each part whether it could be read from a file of the expected size. */
-    read(parts: readonly (Part & { readonly size: number })[]): boolean[] {
+    read(parts: readonly (FileSlice & { readonly size: number })[]): boolean[] {
       let at = 0;
       return parts.map(({ path, offset, length, size }) => {
         const into = buffer.subarray(at, (at += length));
@@ -185,7 +185,7 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
     },
 
     /** Each part belongs to another file. After a failure, none of them is left under its `path`. */
-    async write(parts: readonly WrittenPart[]): Promise<void> {
+    async write(parts: readonly FileSliceWrite[]): Promise<void> {
       try {
         await withSync((open, sync) => {
           let at = 0;
@@ -214,7 +214,7 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
      * Returns how many entries it has placed. The next one's object is missing or at the limit of links.
      * @param spare - a free name, if the entries replace what is at their paths
      */
-    place(entries: readonly Placement[], spare: string | null): number {
+    place(entries: readonly EntryPlacement[], spare: string | null): number {
       for (const [index, entry] of entries.entries()) {
         try {
           if (spare === null) create(entry);
@@ -227,7 +227,7 @@ export function operations(fs: typeof Fs, buffer: Uint8Array) {
       return entries.length;
     },
 
-    touch(files: readonly Touch[]): void {
+    touch(files: readonly MtimeUpdate[]): void {
       for (const { path, time, replaced } of files) {
         const oldMs = replaced === null ? 0 : (statOf(replaced)?.mtimeMs ?? 0);
         const newer = Math.max(time, Math.floor(oldMs / 1_000) + 1);

@@ -5,7 +5,7 @@ import { isDigest } from '@muster/core/files';
 import type { Digest, FileEntry } from '@muster/core/files';
 
 /** The paths in a store. */
-export class Layout {
+export class StoreLayout {
   readonly top: string;
   readonly trees: string;
   readonly objects: string;
@@ -44,10 +44,10 @@ export function contentKey({ sha256, size }: FileEntry): string {
 }
 
 /** Returns the same content with the other mode. */
-export function twinOf(file: FileEntry): FileEntry {
+export function withOtherMode(file: FileEntry): FileEntry {
   return { ...file, isExecutable: !file.isExecutable };
 }
 
-export function pathIn(home: string, { path }: { readonly path: string }): string {
+export function pathInTree(home: string, { path }: { readonly path: string }): string {
   return path === '' ? `${home}/tree` : `${home}/tree/${path}`;
 }

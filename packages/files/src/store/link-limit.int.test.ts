@@ -1,6 +1,6 @@
 import { linkSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasCode } from '../disk/disk.ts';
+import { hasErrorCode } from '../disk/disk.ts';
 import { add, digestAt, treeOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
@@ -16,7 +16,7 @@ test('at the limit of links, a file is copied', async () => {
   try {
     for (let i = 0; i < 66_000; i += 1) linkSync(store.pathOf(old.digest), `${links}/${i}`);
   } catch (error) {
-    if (!hasCode(error, 'EMLINK')) throw error;
+    if (!hasErrorCode(error, 'EMLINK')) throw error;
     isAtLimit = true;
   }
   await add(store, tree);

@@ -1,5 +1,5 @@
 /** A lock for many readers or one writer, who get it in the order in which they ask. */
-export class Lock {
+export class ReadWriteLock {
   #lastWriter: Promise<unknown> = Promise.resolve();
   readonly #readers = new Set<Promise<unknown>>();
 

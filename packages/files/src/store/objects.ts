@@ -1,46 +1,46 @@
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
-import { batchesOf, batchLimits } from '../disk/disk.ts';
-import type { Disk } from '../disk/disk.ts';
-import type { Touch, WrittenPart } from '../disk/operations.ts';
+import { batchesOf, diskBatchLimits } from '../disk/disk.ts';
+import type { DiskWorker } from '../disk/disk.ts';
+import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
 import { Checksum } from '../stream/checksum.ts';
-import { broken, tooLong } from '../stream/inflate.ts';
-import { mismatchOf } from '../stream/pack.ts';
-import { ArrivalTimes } from './arrival-times.ts';
-import { contentKey, objectName, twinOf } from './layout.ts';
-import type { Layout } from './layout.ts';
-import { readFiles } from './read-files.ts';
-import type { Rot } from './read-files.ts';
-import type { Need } from './room.ts';
+import { brokenStreamError, streamTooLongError } from '../stream/inflate.ts';
+import { fileMismatchError } from '../stream/pack.ts';
+import { MtimeAllocator } from './mtime-allocator.ts';
+import { contentKey, objectName, withOtherMode } from './layout.ts';
+import type { StoreLayout } from './layout.ts';
+import { readVerifiedFiles } from './read-files.ts';
+import type { CorruptFile } from './read-files.ts';
+import type { SpaceNeeded } from './disk-space-guard.ts';
 
-export interface Lack {
+export interface MissingObjects {
   /** The first file of each content that the store does not have. */
   readonly toFetch: readonly FileEntry[];
   /** Files whose content the store has, or will have then, only with the other mode. */
   readonly toCopy: readonly FileEntry[];
   /** Objects that have the wrong size. They count as missing. */
-  readonly rots: readonly Rot[];
+  readonly corruptFiles: readonly CorruptFile[];
 }
 
 /** The folder `objects`. A file enters it only when it is verified and synced. */
-export class Objects {
-  readonly #disk: Disk;
-  readonly #layout: Layout;
-  readonly #times = new ArrivalTimes();
+export class ObjectStore {
+  readonly #disk: DiskWorker;
+  readonly #layout: StoreLayout;
+  readonly #times = new MtimeAllocator();
 
-  constructor(disk: Disk, layout: Layout) {
+  constructor(disk: DiskWorker, layout: StoreLayout) {
     this.#disk = disk;
     this.#layout = layout;
   }
 
-  async lackOf(files: readonly FileEntry[]): Promise<Lack> {
-    const rots: Rot[] = [];
-    const absent = firstOfEach(await this.#absent(files, rots), objectName);
-    const absentTwins = await this.#absent(absent.map(twinOf), rots);
+  async findMissing(files: readonly FileEntry[]): Promise<MissingObjects> {
+    const corruptFiles: CorruptFile[] = [];
+    const absent = firstOfEach(await this.#absent(files, corruptFiles), objectName);
+    const absentTwins = await this.#absent(absent.map(withOtherMode), corruptFiles);
     const nowhere = new Set(absentTwins.map(contentKey));
     const toFetch = absent.filter((file) => nowhere.delete(contentKey(file)));
     const fetched = new Set(toFetch);
-    return { toFetch, toCopy: absent.filter((file) => !fetched.has(file)), rots };
+    return { toFetch, toCopy: absent.filter((file) => !fetched.has(file)), corruptFiles };
   }
 
   /**
@@ -52,14 +52,14 @@ export class Objects {
     files: readonly FileEntry[],
     content: AsyncIterable<Uint8Array>,
     isKept: (file: FileEntry) => boolean,
-    onWritten: (written: Need) => Promise<void>,
+    onWritten: (written: SpaceNeeded) => Promise<void>,
   ): Promise<void> {
     const spare = this.#layout.spare();
     const checksum = new Checksum();
     let [index, offset] = [0, 0];
     /** Stores one batch from the beginning of `bytes`, and returns the rest. */
     const store = async (bytes: Uint8Array): Promise<Uint8Array> => {
-      const parts: WrittenPart[] = [];
+      const parts: FileSliceWrite[] = [];
       let [taken, kept] = [0, 0];
       await this.#disk.withBuffer(async (buffer) => {
         try {
@@ -70,10 +70,10 @@ export class Objects {
               buffer.length - taken,
             );
             const isLast = offset + length === file.size;
-            if ((length === 0 && !isLast) || parts.length === batchLimits.files) break;
+            if ((length === 0 && !isLast) || parts.length === diskBatchLimits.files) break;
             const piece = bytes.subarray(taken, (taken += length));
             if (!isLast) checksum.update(piece);
-            else if (checksum.end(piece) !== file.sha256) throw mismatchOf(file);
+            else if (checksum.end(piece) !== file.sha256) throw fileMismatchError(file);
             if (isKept(file)) {
               buffer.set(piece, kept);
               kept += length;
@@ -94,34 +94,39 @@ export class Objects {
     try {
       for await (let rest of content) {
         while (rest.length > 0) {
-          if (index === files.length) throw tooLong();
+          if (index === files.length) throw streamTooLongError();
           rest = await store(rest);
         }
       }
       while (files[index]?.size === 0) await store(new Uint8Array());
-      if (index < files.length) throw broken('it ends before its last file');
+      if (index < files.length) throw brokenStreamError('it ends before its last file');
     } finally {
       this.#times.forgetBefore(Date.now() / 1_000);
       await rm(`${spare}.${index}`, { force: true });
     }
   }
 
-  /** Makes new objects for `files` from the objects that `sourceOf` names. `onRot` has to throw. */
+  /** Makes new objects for `files` from the objects that `sourceOf` names. `onCorrupt` has to throw. */
   async copy(
     files: readonly FileEntry[],
     sourceOf: (file: FileEntry) => FileEntry,
-    onRot: (rot: Rot) => never,
-    onWritten: (written: Need) => Promise<void>,
+    onCorrupt: (corrupt: CorruptFile) => never,
+    onWritten: (written: SpaceNeeded) => Promise<void>,
   ): Promise<void> {
     if (files.length === 0) return;
     const pathOf = (file: FileEntry): string => this.#layout.object(sourceOf(file));
-    await this.write(files, readFiles(this.#disk, files, pathOf, onRot), () => true, onWritten);
+    await this.write(
+      files,
+      readVerifiedFiles(this.#disk, files, pathOf, onCorrupt),
+      () => true,
+      onWritten,
+    );
   }
 
   /** Dates files as if they arrived now. All trees that share one see its new time. */
   async touch(
     files: readonly FileEntry[],
-    placeOf: (file: FileEntry) => Omit<Touch, 'time'>,
+    placeOf: (file: FileEntry) => Omit<MtimeUpdate, 'time'>,
   ): Promise<void> {
     for (const batch of batchesOf(files)) {
       const now = Date.now() / 1_000;
@@ -136,16 +141,18 @@ export class Objects {
 
   /** Removes the objects that no tree has had for this time, except for the contents of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
-    const names = new Set(kept.flatMap((file) => [objectName(file), objectName(twinOf(file))]));
+    const names = new Set(
+      kept.flatMap((file) => [objectName(file), objectName(withOtherMode(file))]),
+    );
     return this.#disk.run('prune', this.#layout.objects, unusedMs, names);
   }
 
-  #finish(file: FileEntry): NonNullable<WrittenPart['finish']> {
+  #finish(file: FileEntry): NonNullable<FileSliceWrite['finish']> {
     const time = this.#times.next(file.size, Date.now() / 1_000);
     return { path: this.#layout.object(file), mode: file.isExecutable ? 0o555 : 0o444, time };
   }
 
-  async #absent(files: readonly FileEntry[], rots: Rot[]): Promise<FileEntry[]> {
+  async #absent(files: readonly FileEntry[], corruptFiles: CorruptFile[]): Promise<FileEntry[]> {
     const absent: FileEntry[] = [];
     for (const batch of batchesOf(files)) {
       const paths = batch.map((file) => this.#layout.object(file));
@@ -156,7 +163,7 @@ export class Objects {
         if (sizes[i] === -1) continue;
         const path = this.#layout.object(file);
         const [inode = null] = await this.#disk.run('inodes', [path]);
-        rots.push({ file, path, inode });
+        corruptFiles.push({ file, path, inode });
       }
     }
     return absent;

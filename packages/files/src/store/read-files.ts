@@ -1,10 +1,10 @@
 import type { FileEntry } from '@muster/core/files';
-import { batchLimits } from '../disk/disk.ts';
-import type { Disk } from '../disk/disk.ts';
+import { diskBatchLimits } from '../disk/disk.ts';
+import type { DiskWorker } from '../disk/disk.ts';
 import { Checksum } from '../stream/checksum.ts';
 
 /** A stored file that is missing, cannot be read, or has other bytes than its entry says. */
-export interface Rot {
+export interface CorruptFile {
   readonly file: FileEntry;
   readonly path: string;
   /** null: there is nothing at the path. */
@@ -19,14 +19,14 @@ interface FilePart {
 
 /**
  * Returns the contents of stored files, one after the other, and hashes them.
- * @param onRot - is called before the last bytes of such a file are returned. If it does not throw,
+ * @param onCorrupt - is called before the last bytes of such a file are returned. If it does not throw,
  *   the reading goes on, and the contents mean nothing.
  */
-export async function* readFiles(
-  disk: Disk,
+export async function* readVerifiedFiles(
+  disk: DiskWorker,
   files: readonly FileEntry[],
   pathOf: (file: FileEntry) => string,
-  onRot: (rot: Rot) => Promise<void> | void,
+  onCorrupt: (corrupt: CorruptFile) => Promise<void> | void,
 ): AsyncGenerator<Uint8Array> {
   const checksum = new Checksum();
   let rotten: FileEntry | null = null;
@@ -50,7 +50,7 @@ export async function* readFiles(
       if (file === rotten || (areRead[i] === true && !isWrong)) continue;
       rotten = file;
       const [inode = null] = await disk.run('inodes', [pathOf(file)]);
-      await onRot({ file, path: pathOf(file), inode });
+      await onCorrupt({ file, path: pathOf(file), inode });
     }
     yield content;
   }
@@ -58,16 +58,16 @@ export async function* readFiles(
 
 function* readBatches(files: readonly FileEntry[]): Generator<readonly FilePart[]> {
   let batch: FilePart[] = [];
-  let room: number = batchLimits.bytes;
+  let room: number = diskBatchLimits.bytes;
   for (const file of files) {
     let offset = 0;
     do {
       const length = Math.min(file.size - offset, room);
       batch.push({ file, offset, length });
       [offset, room] = [offset + length, room - length];
-      if (room > 0 && batch.length < batchLimits.files) continue;
+      if (room > 0 && batch.length < diskBatchLimits.files) continue;
       yield batch;
-      [batch, room] = [[], batchLimits.bytes];
+      [batch, room] = [[], diskBatchLimits.bytes];
     } while (offset < file.size);
   }
   if (batch.length > 0) yield batch;

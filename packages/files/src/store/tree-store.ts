@@ -17,18 +17,18 @@ import type {
   Selection,
   TreeStore,
 } from '@muster/core/files';
-import { Disk, hasCode } from '../disk/disk.ts';
+import { DiskWorker, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
-import { compress, mismatchOf } from '../stream/pack.ts';
-import { contentKey, Layout, pathIn, twinOf } from './layout.ts';
-import { Lock } from './lock.ts';
-import { Objects } from './objects.ts';
-import type { Lack } from './objects.ts';
-import { readFiles } from './read-files.ts';
-import type { Rot } from './read-files.ts';
-import { Room } from './room.ts';
-import type { Need } from './room.ts';
-import { filesOf, namesIn, Trees } from './trees.ts';
+import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
+import { contentKey, pathInTree, StoreLayout, withOtherMode } from './layout.ts';
+import { ReadWriteLock } from './lock.ts';
+import { ObjectStore } from './objects.ts';
+import type { MissingObjects } from './objects.ts';
+import { readVerifiedFiles } from './read-files.ts';
+import type { CorruptFile } from './read-files.ts';
+import { DiskSpaceGuard } from './disk-space-guard.ts';
+import type { SpaceNeeded } from './disk-space-guard.ts';
+import { fileEntriesOf, listFolder, TreeFolder } from './trees.ts';
 
 interface TreeStoreOptions {
   /** It is created with the first tree. */
@@ -38,7 +38,7 @@ interface TreeStoreOptions {
   readonly log: Log;
 }
 
-interface Plan extends Lack {
+interface Plan extends MissingObjects {
   /** The entries that have to be placed: all, or those of a damaged tree that are wrong. */
   readonly entries: readonly ManifestEntry[];
 }
@@ -53,19 +53,19 @@ export function openTreeStore(
 }
 
 class DiskTreeStore implements TreeStore {
-  readonly #disk = new Disk();
+  readonly #disk = new DiskWorker();
   /**
    * Trees are built under the shared lock. Whatever removes a tree or an object has the exclusive
    * one. Neither is held during the wait for a stream, so a stalled sender delays only its own add.
    */
-  readonly #lock = new Lock();
+  readonly #lock = new ReadWriteLock();
   /** The adds in progress. `prune` spares their files. */
   readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
   readonly #closing = new AbortController();
-  readonly #layout: Layout;
-  readonly #objects: Objects;
-  readonly #trees: Trees;
-  readonly #room: Room;
+  readonly #layout: StoreLayout;
+  readonly #objects: ObjectStore;
+  readonly #trees: TreeFolder;
+  readonly #room: DiskSpaceGuard;
   readonly #listeners: Listeners;
   readonly #log: Log;
   #cleared: Promise<void> | null = null;
@@ -73,10 +73,10 @@ class DiskTreeStore implements TreeStore {
   readonly #listed = new Set<Digest>();
 
   constructor({ directory, reserveBytes, log }: TreeStoreOptions) {
-    this.#layout = new Layout(directory);
-    this.#objects = new Objects(this.#disk, this.#layout);
-    this.#trees = new Trees(this.#disk, this.#layout);
-    this.#room = new Room(this.#layout.top, reserveBytes);
+    this.#layout = new StoreLayout(directory);
+    this.#objects = new ObjectStore(this.#disk, this.#layout);
+    this.#trees = new TreeFolder(this.#disk, this.#layout);
+    this.#room = new DiskSpaceGuard(this.#layout.top, reserveBytes);
     this.#listeners = new Listeners(log);
     this.#log = log;
     // Each add has a listener, and Node would warn about more than 10 of them.
@@ -84,7 +84,7 @@ class DiskTreeStore implements TreeStore {
   }
 
   pathOf(digest: Digest): string {
-    return pathIn(this.#layout.home(digest), { path: '' });
+    return pathInTree(this.#layout.home(digest), { path: '' });
   }
 
   async list(): Promise<readonly Digest[]> {
@@ -126,7 +126,7 @@ class DiskTreeStore implements TreeStore {
       await done;
     } catch (error) {
       options.signal.throwIfAborted();
-      if (!hasCode(error, 'ENOSPC', 'EDQUOT')) throw error;
+      if (!hasErrorCode(error, 'ENOSPC', 'EDQUOT')) throw error;
       this.#adds.delete(add);
       await this.prune(0).catch((err: unknown) => this.#log.warn({ err }, 'cannot free files'));
       const message = `the disk of ${this.#layout.top} is full`;
@@ -141,37 +141,39 @@ class DiskTreeStore implements TreeStore {
     const manifest = await this.manifest(digest);
     if (manifest === null) throw notFound(digest);
     const home = this.#layout.home(digest);
-    const onRot = async (rot: Rot): Promise<never> => {
-      await this.#condemn([rot], manifest);
+    const onCorrupt = async (corrupt: CorruptFile): Promise<never> => {
+      await this.#quarantine([corrupt], manifest);
       throw (await this.#trees.stateOf(digest)) === 'absent'
         ? notFound(digest)
-        : mismatchOf(rot.file);
+        : fileMismatchError(corrupt.file);
     };
     const files = selectedFiles(manifest, selection);
-    yield* compress(readFiles(this.#disk, files, (file) => pathIn(home, file), onRot));
+    yield* gzipChunks(
+      readVerifiedFiles(this.#disk, files, (file) => pathInTree(home, file), onCorrupt),
+    );
   }
 
   async verify(digest: Digest, signal: AbortSignal): Promise<void> {
     const manifest = await this.manifest(digest);
     if (manifest === null) {
       if ((await this.#trees.stateOf(digest)) === 'absent') throw notFound(digest);
-      return this.#clearOfSuspicion(digest, signal);
+      return this.#repairLocally(digest, signal);
     }
     const linked = linkSignals([signal, this.#closing.signal]);
     const survey = await this.#trees.survey(manifest, linked.signal).finally(linked.unlink);
-    if (survey.wrong.length > 0) await this.#condemn(survey.rots, manifest);
+    if (survey.wrong.length > 0) await this.#quarantine(survey.corruptFiles, manifest);
   }
 
   async touchChanged(digest: Digest, replaced: Digest | null): Promise<void> {
     const before = replaced === null ? null : await this.manifest(replaced);
-    const old = new Map(filesOf(before?.entries ?? []).map((file) => [file.path, file]));
-    const changed = filesOf((await this.manifest(digest))?.entries ?? []).filter(
+    const old = new Map(fileEntriesOf(before?.entries ?? []).map((file) => [file.path, file]));
+    const changed = fileEntriesOf((await this.manifest(digest))?.entries ?? []).filter(
       ({ path, sha256 }) => old.get(path)?.sha256 !== sha256,
     );
     const [home, oldHome] = [this.#layout.home(digest), before && this.#layout.home(before.digest)];
     await this.#objects.touch(changed, (file) => ({
-      path: pathIn(home, file),
-      replaced: oldHome !== null && old.has(file.path) ? pathIn(oldHome, file) : null,
+      path: pathInTree(home, file),
+      replaced: oldHome !== null && old.has(file.path) ? pathInTree(oldHome, file) : null,
     }));
   }
 
@@ -189,9 +191,9 @@ class DiskTreeStore implements TreeStore {
   }
 
   async prune(unusedMs: number): Promise<void> {
-    if (!(await namesIn(this.#layout.top))?.includes('objects')) return;
+    if (!(await listFolder(this.#layout.top))?.includes('objects')) return;
     await this.#lock.exclusive(() => {
-      const kept = [...this.#adds].flatMap(({ manifest }) => filesOf(manifest.entries));
+      const kept = [...this.#adds].flatMap(({ manifest }) => fileEntriesOf(manifest.entries));
       return this.#objects.prune(unusedMs, kept);
     });
   }
@@ -203,7 +205,7 @@ class DiskTreeStore implements TreeStore {
   }
 
   /** Repairs a damaged tree if this takes no file from elsewhere, as after a passing read error. */
-  async #clearOfSuspicion(digest: Digest, signal: AbortSignal): Promise<void> {
+  async #repairLocally(digest: Digest, signal: AbortSignal): Promise<void> {
     const manifest = await this.#trees.readSuspect(digest);
     if (manifest === null) return;
     const lacking = notFound(digest);
@@ -221,12 +223,12 @@ class DiskTreeStore implements TreeStore {
     const { top, objects, trees, incoming } = this.#layout;
     await this.#disk.run('makeFolders', [top, objects, trees, incoming]);
     const claim = await this.#room.claim(needOf(manifest, plan));
-    const rots: Rot[] = [];
-    const onRot = (rot: Rot): never => {
-      rots.push(rot);
-      throw mismatchOf(rot.file);
+    const corruptFiles: CorruptFile[] = [];
+    const onCorrupt = (corrupt: CorruptFile): never => {
+      corruptFiles.push(corrupt);
+      throw fileMismatchError(corrupt.file);
     };
-    const onWritten = async (written: Need): Promise<void> => {
+    const onWritten = async (written: SpaceNeeded): Promise<void> => {
       signal.throwIfAborted();
       await claim.use(written);
     };
@@ -237,9 +239,9 @@ class DiskTreeStore implements TreeStore {
         progress?.((present += written.bytes));
         return onWritten(written);
       });
-      await this.#objects.copy(plan.toCopy, twinOf, onRot, onWritten);
+      await this.#objects.copy(plan.toCopy, withOtherMode, onCorrupt, onWritten);
       const renew = (file: FileEntry): Promise<void> =>
-        this.#objects.copy([file], (same) => same, onRot, onWritten);
+        this.#objects.copy([file], (same) => same, onCorrupt, onWritten);
       await abortable(this.#lock.shared(nothing), signal);
       await this.#lock.shared(async () => {
         const state = await this.#trees.stateOf(manifest.digest);
@@ -250,7 +252,7 @@ class DiskTreeStore implements TreeStore {
       });
     } finally {
       claim.release();
-      await this.#condemn(rots, null);
+      await this.#quarantine(corruptFiles, null);
     }
   }
 
@@ -259,7 +261,7 @@ class DiskTreeStore implements TreeStore {
     missing: readonly FileEntry[],
     open: Open,
     signal: AbortSignal,
-    onWritten: (written: Need) => Promise<void>,
+    onWritten: (written: SpaceNeeded) => Promise<void>,
   ): Promise<void> {
     if (missing.length === 0) return;
     const { selection, chunks } = await abortable(open(selectionOf(manifest, missing)), signal);
@@ -290,11 +292,11 @@ class DiskTreeStore implements TreeStore {
     let { entries } = manifest;
     if ((await this.#trees.stateOf(manifest.digest)) === 'damaged') {
       const survey = await this.#trees.survey(manifest, signal);
-      await this.#condemn(survey.rots, null);
+      await this.#quarantine(survey.corruptFiles, null);
       entries = survey.wrong;
     }
-    const lack = await this.#objects.lackOf(filesOf(entries));
-    await this.#condemn(lack.rots, null);
+    const lack = await this.#objects.findMissing(fileEntriesOf(entries));
+    await this.#quarantine(lack.corruptFiles, null);
     return { ...lack, entries };
   }
 
@@ -302,10 +304,11 @@ class DiskTreeStore implements TreeStore {
    * Takes rotten files out of use: their objects go, and all trees that have them are marked.
    * @param found - a tree in which something is wrong or missing
    */
-  async #condemn(rots: readonly Rot[], found: Manifest | null): Promise<void> {
-    if (rots.length === 0 && found === null) return;
+  async #quarantine(corruptFiles: readonly CorruptFile[], found: Manifest | null): Promise<void> {
+    if (corruptFiles.length === 0 && found === null) return;
     await this.#lock.exclusive(async () => {
-      for (const digest of await this.#trees.sharersOf(rots)) await this.#markDamaged(digest);
+      for (const digest of await this.#trees.removeCorruptObjects(corruptFiles))
+        await this.#markDamaged(digest);
       if (found === null || !(await this.#isWhole(found.digest))) return;
       // A file that seemed to be missing may have been removed with its tree, and added again since.
       if ((await this.#trees.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
@@ -337,7 +340,7 @@ class DiskTreeStore implements TreeStore {
   }
 }
 
-function needOf(manifest: Manifest, { toFetch, toCopy, entries }: Plan): Need {
+function needOf(manifest: Manifest, { toFetch, toCopy, entries }: Plan): SpaceNeeded {
   // A name takes about 100 bytes in its folder, and so does that of an object.
   const names = (entries.length + toFetch.length) * 100;
   const others = entries.filter(({ type }) => type !== 'file').length;

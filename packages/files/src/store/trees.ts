@@ -3,46 +3,46 @@ import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { InvalidInputError } from '@muster/core';
 import { isDigest, parseManifest } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
-import { batchesOf, batchLimits, hasCode } from '../disk/disk.ts';
-import type { Disk } from '../disk/disk.ts';
-import type { Placement } from '../disk/operations.ts';
-import { pathIn, twinOf } from './layout.ts';
-import type { Layout } from './layout.ts';
-import { readFiles } from './read-files.ts';
-import type { Rot } from './read-files.ts';
+import { batchesOf, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
+import type { DiskWorker } from '../disk/disk.ts';
+import type { EntryPlacement } from '../disk/operations.ts';
+import { pathInTree, withOtherMode } from './layout.ts';
+import type { StoreLayout } from './layout.ts';
+import { readVerifiedFiles } from './read-files.ts';
+import type { CorruptFile } from './read-files.ts';
 
 /** The name of the manifest of a damaged tree. */
 const suspect = 'manifest.suspect';
 
-export type TreeState = 'whole' | 'damaged' | 'absent';
+type TreeState = 'whole' | 'damaged' | 'absent';
 
-export interface Survey {
+export interface TreeDamage {
   /** The entries that a repair has to replace, in the order of the manifest. */
   readonly wrong: readonly ManifestEntry[];
-  readonly rots: readonly Rot[];
+  readonly corruptFiles: readonly CorruptFile[];
 }
 
 /**
  * The folder `trees`. A tree is marked as damaged by renaming its manifest, or on a full disk by
  * removing it. Nothing is kept in memory that could be wrong after somebody has removed the folder.
  */
-export class Trees {
-  readonly #disk: Disk;
-  readonly #layout: Layout;
+export class TreeFolder {
+  readonly #disk: DiskWorker;
+  readonly #layout: StoreLayout;
 
-  constructor(disk: Disk, layout: Layout) {
+  constructor(disk: DiskWorker, layout: StoreLayout) {
     this.#disk = disk;
     this.#layout = layout;
   }
 
   async inState(state: TreeState): Promise<Digest[]> {
-    const digests = ((await namesIn(this.#layout.trees)) ?? []).filter(isDigest).sort();
+    const digests = ((await listFolder(this.#layout.trees)) ?? []).filter(isDigest).sort();
     const states = await Promise.all(digests.map((digest) => this.stateOf(digest)));
     return digests.filter((_, i) => states[i] === state);
   }
 
   async stateOf(digest: Digest): Promise<TreeState> {
-    const names = await namesIn(this.#layout.home(digest));
+    const names = await listFolder(this.#layout.home(digest));
     if (names === null) return 'absent';
     return names.includes('manifest') && names.includes('tree') ? 'whole' : 'damaged';
   }
@@ -74,8 +74,8 @@ export class Trees {
       const encoded = await readFile(path, { flag });
       return isOfInterest(encoded) ? parseManifest(encoded, digest) : null;
     } catch (error) {
-      const isRotten = error instanceof InvalidInputError || hasCode(error, 'EIO', 'ELOOP');
-      if (isRotten || hasCode(error, 'ENOENT')) return null;
+      const isCorrupt = error instanceof InvalidInputError || hasErrorCode(error, 'EIO', 'ELOOP');
+      if (isCorrupt || hasErrorCode(error, 'ENOENT')) return null;
       throw error;
     }
   }
@@ -95,31 +95,36 @@ export class Trees {
   }
 
   /** Compares a stored tree with its manifest. It reads nothing below a folder that is wrong. */
-  async survey(manifest: Manifest, signal: AbortSignal): Promise<Survey> {
+  async survey(manifest: Manifest, signal: AbortSignal): Promise<TreeDamage> {
     const home = this.#layout.home(manifest.digest);
     const wrong = await this.misplaced(manifest);
-    const files = filesOf(manifest.entries).filter(({ path }) => !wrong.has(path));
-    const rots: Rot[] = [];
-    const onRot = (rot: Rot): void => {
-      rots.push(rot);
-      wrong.add(rot.file.path);
+    const files = fileEntriesOf(manifest.entries).filter(({ path }) => !wrong.has(path));
+    const corruptFiles: CorruptFile[] = [];
+    const onCorrupt = (corrupt: CorruptFile): void => {
+      corruptFiles.push(corrupt);
+      wrong.add(corrupt.file.path);
     };
-    const reading = readFiles(this.#disk, files, (file) => pathIn(home, file), onRot);
+    const reading = readVerifiedFiles(
+      this.#disk,
+      files,
+      (file) => pathInTree(home, file),
+      onCorrupt,
+    );
     while ((await reading.next()).done !== true) signal.throwIfAborted();
-    return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), rots };
+    return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
   }
 
   /** Removes the objects that have rotted, and returns the whole trees that have one of these files. */
-  async sharersOf(rots: readonly Rot[]): Promise<Digest[]> {
-    const inodes = new Set(rots.flatMap(({ inode }) => inode ?? []));
-    const hashes = new Set(rots.map(({ file }) => file.sha256));
+  async removeCorruptObjects(corruptFiles: readonly CorruptFile[]): Promise<Digest[]> {
+    const inodes = new Set(corruptFiles.flatMap(({ inode }) => inode ?? []));
+    const hashes = new Set(corruptFiles.map(({ file }) => file.sha256));
     if (inodes.size === 0) return [];
-    const rottenOf = async (paths: readonly string[]): Promise<string[]> => {
+    const corruptPathsOf = async (paths: readonly string[]): Promise<string[]> => {
       const found = await this.#disk.run('inodes', paths);
       return paths.filter((_, i) => inodes.has(found[i] ?? -1n));
     };
-    const objects = rots.flatMap(({ file }) => [file, twinOf(file)]);
-    for (const path of await rottenOf(objects.map((file) => this.#layout.object(file)))) {
+    const objects = corruptFiles.flatMap(({ file }) => [file, withOtherMode(file)]);
+    for (const path of await corruptPathsOf(objects.map((file) => this.#layout.object(file)))) {
       await this.#disk.run('remove', path);
       await this.#disk.run('syncFolders', [this.#layout.objects]);
     }
@@ -128,9 +133,11 @@ export class Trees {
     const sharers: Digest[] = [];
     for (const digest of await this.inState('whole')) {
       const manifest = await this.readManifest(digest, mayShare);
-      const files = filesOf(manifest?.entries ?? []).filter(({ sha256 }) => hashes.has(sha256));
+      const files = fileEntriesOf(manifest?.entries ?? []).filter(({ sha256 }) =>
+        hashes.has(sha256),
+      );
       const home = this.#layout.home(digest);
-      if ((await rottenOf(files.map((file) => pathIn(home, file)))).length > 0)
+      if ((await corruptPathsOf(files.map((file) => pathInTree(home, file)))).length > 0)
         sharers.push(digest);
     }
     return sharers;
@@ -167,14 +174,14 @@ export class Trees {
         const count = await this.#disk.run('place', batch, wrong === null ? null : `${work}/file`);
         const next = entries[(at += count)];
         if (count === batch.length || next?.type !== 'file') continue;
-        if (renewedAt === at) throw new Error(`cannot create ${pathIn(site, next)}`);
+        if (renewedAt === at) throw new Error(`cannot create ${pathInTree(site, next)}`);
         await renew(next);
         renewedAt = at;
       }
       const folders = manifest.entries.filter(({ type }) => type === 'folder');
-      for (const batch of batchesOf(folders, batchLimits.files)) {
+      for (const batch of batchesOf(folders, diskBatchLimits.files)) {
         signal.throwIfAborted();
-        const paths = batch.map((folder) => pathIn(site, folder));
+        const paths = batch.map((folder) => pathInTree(site, folder));
         await this.#disk.run('syncFolders', paths);
       }
       await writeSynced(`${work}/manifest`, manifest.encoded);
@@ -197,7 +204,7 @@ export class Trees {
       await this.#disk.run('syncFolders', [this.#layout.trees]);
       return spare;
     } catch (error) {
-      if (!hasCode(error, 'ENOSPC', 'EDQUOT')) throw error;
+      if (!hasErrorCode(error, 'ENOSPC', 'EDQUOT')) throw error;
       // A full disk may have no room for a new name. A damaged tree can be deleted where it is.
       await this.markDamaged(digest);
       return home;
@@ -206,7 +213,7 @@ export class Trees {
 
   /** Clears what a crash has left. Without leftovers it does not start the thread. */
   async clearIncoming(): Promise<void> {
-    for (const name of (await namesIn(this.#layout.incoming)) ?? []) {
+    for (const name of (await listFolder(this.#layout.incoming)) ?? []) {
       const [path, spare] = [`${this.#layout.incoming}/${name}`, this.#layout.spare()];
       // If a second musterd is still building there, it must fail, and not publish half a tree.
       const isMoved = await rename(path, spare).then(
@@ -226,26 +233,26 @@ export class Trees {
     }
   }
 
-  #placements(home: string, entries: readonly ManifestEntry[]): Placement[] {
+  #placements(home: string, entries: readonly ManifestEntry[]): EntryPlacement[] {
     return entries.map((entry) => {
       const { type } = entry;
-      const path = pathIn(home, entry);
+      const path = pathInTree(home, entry);
       if (type === 'folder') return { type, path, target: '' };
       return { type, path, target: type === 'link' ? entry.target : this.#layout.object(entry) };
     });
   }
 }
 
-export function filesOf(entries: readonly ManifestEntry[]): FileEntry[] {
+export function fileEntriesOf(entries: readonly ManifestEntry[]): FileEntry[] {
   return entries.filter((entry) => entry.type === 'file');
 }
 
 /** null: there is no such folder. */
-export async function namesIn(folder: string): Promise<string[] | null> {
+export async function listFolder(folder: string): Promise<string[] | null> {
   try {
     return await readdir(folder);
   } catch (error) {
-    if (hasCode(error, 'ENOENT')) return null;
+    if (hasErrorCode(error, 'ENOENT')) return null;
     throw error;
   }
 }

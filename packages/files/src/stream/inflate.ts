@@ -25,7 +25,7 @@ export async function* inflate(
     for (;;) {
       const piece: Uint8Array | null = gunzip.read();
       if (piece !== null) yield piece;
-      else if (gunzip.errored !== null) throw broken(messageOf(gunzip.errored));
+      else if (gunzip.errored !== null) throw brokenStreamError(messageOf(gunzip.errored));
       else if (isDone()) return;
       else await new Promise<void>((resolve) => (wake = resolve));
     }
@@ -36,14 +36,14 @@ export async function* inflate(
       const next = await abortable(source.next(), signal);
       if (next.done === true) break;
       received += next.value.length;
-      if (received > limit) throw tooLong();
+      if (received > limit) throw streamTooLongError();
       let isTaken = false;
       gunzip.write(next.value, () => {
         isTaken = true;
         wake();
       });
       yield* outputUntil(() => isTaken);
-      if (gunzip.bytesWritten < received) throw tooLong();
+      if (gunzip.bytesWritten < received) throw streamTooLongError();
     }
     gunzip.end();
     yield* outputUntil(() => gunzip.readableEnded);
@@ -54,10 +54,10 @@ export async function* inflate(
   }
 }
 
-export function tooLong(): FilesMismatchError {
-  return broken('it is longer than its manifest says');
+export function streamTooLongError(): FilesMismatchError {
+  return brokenStreamError('it is longer than its manifest says');
 }
 
-export function broken(reason: string): FilesMismatchError {
+export function brokenStreamError(reason: string): FilesMismatchError {
   return new FilesMismatchError(null, `the stream of files is broken: ${reason}`);
 }

@@ -21,15 +21,15 @@ export async function* packFiles(
   read: ReadContent,
   progress: (bytes: number) => void = () => undefined,
 ): AsyncIterable<Uint8Array> {
-  yield* compress(contents(files, read, progress));
+  yield* gzipChunks(contents(files, read, progress));
 }
 
-export function compress(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+export function gzipChunks(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   // An error destroys the gzip stream, and so reaches its reader.
   return pipeline(content, createGzip({ level: 1, chunkSize: batchBytes }), () => undefined);
 }
 
-export function mismatchOf({ path }: { readonly path: string }): FilesMismatchError {
+export function fileMismatchError({ path }: { readonly path: string }): FilesMismatchError {
   const name = path === '' ? 'the file' : JSON.stringify(path);
   return new FilesMismatchError(path, `${name} differs from its manifest`);
 }
@@ -54,13 +54,13 @@ async function* contents(
     const end = done + file.size;
     for await (const piece of read(file)) {
       done += piece.length;
-      if (done > end) throw mismatchOf(file);
+      if (done > end) throw fileMismatchError(file);
       if (done < end) checksum.update(piece);
       else if (piece.length > 0) last = piece;
       batch.push(piece);
       if (done - sent >= batchBytes) yield takeBatch();
     }
-    if (done < end || checksum.end(last) !== file.sha256) throw mismatchOf(file);
+    if (done < end || checksum.end(last) !== file.sha256) throw fileMismatchError(file);
   }
   if (done > sent) yield takeBatch();
 }

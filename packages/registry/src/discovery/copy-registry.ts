@@ -10,7 +10,7 @@ import type {
 import type { Presence } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseKeepers } from '../records/tree-codec.ts';
-import { inParts, oneKey, put, remove } from '../store/store.ts';
+import { inChunks, oneKey, put, remove } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import type { DiscoveryView } from './discovery-view.ts';
@@ -108,8 +108,8 @@ export class StoreCopyRegistry implements CopyRegistry {
     }
     // An etcd that is full still takes deletes, so these have their own transactions.
     for (const success of [
-      ...inParts(stale.map(remove), keysPerTxn),
-      ...inParts(
+      ...inChunks(stale.map(remove), keysPerTxn),
+      ...inChunks(
         [...missing].map((key) => put(key, '{}', lease)),
         keysPerTxn,
       ),

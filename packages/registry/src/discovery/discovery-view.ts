@@ -8,7 +8,7 @@ import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { oneKey } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
-import type { Change } from '../view/diff.ts';
+import type { KeyChange } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';
 import type { InformerOptions } from '../view/informer.ts';
 
@@ -68,7 +68,7 @@ export class DiscoveryView {
     await Promise.all(this.#watches.map((watch) => watch.close()));
   }
 
-  #apply({ key, stored }: Change): void {
+  #apply({ key, stored }: KeyChange): void {
     const { keys, log } = this.#options;
     const path = keys.path(key);
     let problem: string | null = null;
@@ -119,7 +119,7 @@ class LazyWatch {
       },
       ranges: this.#ranges,
       clusterKey: keys.cluster,
-      givesWay: true,
+      backsOffWhenBusy: true,
     });
   }
 

@@ -2,7 +2,7 @@ import { Mutex, StoreUnavailableError } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { Presence } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
-import { inParts, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
+import { inChunks, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { readFenced } from '../view/store-context.ts';
@@ -79,7 +79,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
       return path.type === 'proxy' ? [path.machine] : [];
     });
     const used = new Set<number>();
-    for (const part of inParts(entries, keysPerTxn)) {
+    for (const part of inChunks(entries, keysPerTxn)) {
       const pages = await readFenced(
         this.#options,
         part.map((entry) => oneKey(keys.proxied(entry, machineId))),
@@ -119,7 +119,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
       )
       .map(([key, value]) => put(key, value, lease));
     // An etcd that is full still takes deletes, so these have their own transactions.
-    for (const part of [...inParts(removals, keysPerTxn), ...inParts(puts, keysPerTxn)]) {
+    for (const part of [...inChunks(removals, keysPerTxn), ...inChunks(puts, keysPerTxn)]) {
       await this.#commit(part, stored, lease);
     }
     this.#known = known;

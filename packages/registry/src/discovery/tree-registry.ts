@@ -2,7 +2,7 @@ import { ConflictError } from '@muster/core';
 import type { Revision, UnitWriteResult } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { Digest, Tree, TreeRegistry } from '@muster/core/files';
-import { etcdLimits, recordWrite } from '../records/conditional-writes.ts';
+import { etcdTxnLimits, recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeTree, parseTree } from '../records/tree-codec.ts';
@@ -111,8 +111,8 @@ function inTransactions(texts: readonly Text[]): Text[][] {
     // The other half of the bytes is for the records, and one compare is the fence.
     if (
       group === undefined ||
-      group.bytes + bytes > etcdLimits.maxBytes / 2 ||
-      new Set([...group.keys, ...keys]).size >= etcdLimits.maxOps
+      group.bytes + bytes > etcdTxnLimits.maxBytes / 2 ||
+      new Set([...group.keys, ...keys]).size >= etcdTxnLimits.maxOps
     ) {
       group = { texts: [], keys: new Set(), bytes: 0 };
       groups.push(group);

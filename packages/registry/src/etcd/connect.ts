@@ -4,7 +4,7 @@ import type { IPolicy } from 'cockatiel';
 import { Etcd3, GRPCResourceExhastedError, isRecoverableError } from 'etcd3';
 import type { IOptions } from 'etcd3';
 import { realTimer, withTimeout } from '@muster/core';
-import { isOutdatedUser, TransportError } from './etcd-errors.ts';
+import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
 import { withRawMessages } from './raw-calls.ts';
 import { omitIpServerNames } from './server-names.ts';
 
@@ -54,7 +54,7 @@ export function connect(endpoint: string, tls: EtcdTls | undefined, generation: 
     faultHandling: {
       // etcd3's default circuit breaker would refuse all calls for 5 s, even if etcd is back.
       host: () => keepConnection,
-      global: retry(handleWhen(isOutdatedUser), {
+      global: retry(handleWhen(isAuthRevisionOutdated), {
         maxAttempts: 2,
         backoff: new ExponentialBackoff({ initialDelay: 50, maxDelay: 500 }),
       }),
@@ -103,7 +103,7 @@ export async function rejectAfter<T>(ms: number, call: Promise<T>): Promise<T> {
  * with all its calls and watches.
  * @throws {Error} etcd3 does not listen in the way known here.
  */
-export function takeOverErrors(stream: object): void {
+export function removeEtcd3ErrorListener(stream: object): void {
   if (!(stream instanceof Duplex) || stream.listenerCount('error') !== 1)
     throw new Error('this version of etcd3 handles the errors of a stream in another way');
   stream.removeAllListeners('error');

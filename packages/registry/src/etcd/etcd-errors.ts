@@ -80,7 +80,7 @@ function isOfAuthentication(text: string): boolean {
  * Whether users or roles of etcd changed during the call. The same call succeeds when it is
  * repeated.
  */
-export function isOutdatedUser(error: unknown): boolean {
+export function isAuthRevisionOutdated(error: unknown): boolean {
   return error instanceof Error && error.message.includes('revision of auth store is old');
 }
 

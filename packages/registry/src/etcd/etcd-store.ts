@@ -6,7 +6,7 @@ import type { EtcdTls } from './connect.ts';
 import { hostOf, MemberProbe } from './member-probe.ts';
 import { MemberStore } from './member-store.ts';
 import { FailoverStore } from '../store/failover-store.ts';
-import type { Members } from '../store/member-choice.ts';
+import type { MemberConnections } from '../store/member-choice.ts';
 import { realClock } from '../store/real-clock.ts';
 
 export interface EtcdOptions {
@@ -106,7 +106,11 @@ export class EtcdStore extends FailoverStore<MemberStore> {
   }
 }
 
-function membersOf({ endpoints, tls, ownAddress }: EtcdStoreOptions): Members<MemberStore> {
+function membersOf({
+  endpoints,
+  tls,
+  ownAddress,
+}: EtcdStoreOptions): MemberConnections<MemberStore> {
   const title = endpoints.join(', ');
   // Machines without a member begin with a random one, which spreads them over all members.
   const first = randomInt(Math.max(1, endpoints.length));

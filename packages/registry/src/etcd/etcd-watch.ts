@@ -5,14 +5,14 @@ import type {
   IWatchResponse,
   WatchClient,
 } from 'etcd3';
-import { bytesOf } from './raw-calls.ts';
+import { rawResponseBytes } from './raw-calls.ts';
 import { decodeWatchResponse } from './responses.ts';
 import type { WatchResponse } from './responses.ts';
-import { takeOverErrors } from './connect.ts';
-import { CompactedError, revisionAt } from '../store/store.ts';
+import { removeEtcd3ErrorListener } from './connect.ts';
+import { CompactedError, eventRevision } from '../store/store.ts';
 import type { KeyEvent, Watch, WatchListener } from '../store/store.ts';
 
-export interface EtcdWatchOptions {
+interface EtcdWatchOptions {
   readonly client: WatchClient;
   readonly requests: readonly IWatchCreateRequest[];
   readonly openWithinMs: number;
@@ -92,7 +92,7 @@ class EtcdWatch implements Watch {
   }
 
   #attach(stream: Stream): void {
-    takeOverErrors(stream);
+    removeEtcd3ErrorListener(stream);
     stream
       .on('error', (error) => this.#fail(error))
       .on('end', () => this.#fail(new Error('etcd ended the stream')))
@@ -108,7 +108,7 @@ class EtcdWatch implements Watch {
   #onData(data: unknown): void {
     let answer: WatchResponse;
     try {
-      answer = decodeWatchResponse(bytesOf(data));
+      answer = decodeWatchResponse(rawResponseBytes(data));
     } catch (error) {
       return this.#fail(error);
     }
@@ -146,13 +146,13 @@ class EtcdWatch implements Watch {
     const events = [...(this.#partial.get(range) ?? []), ...fresh];
     const last = events.at(-1);
     // The revision in the header may be newer than the events, so the last event counts.
-    const revision = last === undefined ? answer.revision : revisionAt(last);
+    const revision = last === undefined ? answer.revision : eventRevision(last);
     this.#partial.delete(range);
     if (!answer.isFragment) return listener.events(range, events, revision);
-    const whole = events.filter((event) => revisionAt(event) < revision);
+    const whole = events.filter((event) => eventRevision(event) < revision);
     this.#partial.set(range, events.slice(whole.length));
     const end = whole.at(-1);
-    if (end !== undefined) listener.events(range, whole, revisionAt(end));
+    if (end !== undefined) listener.events(range, whole, eventRevision(end));
   }
 
   #setOpen(isOpen: boolean): void {

@@ -1,6 +1,6 @@
 import type { Etcd3, ILeaseKeepAliveResponse } from 'etcd3';
-import { revisionOf } from './etcd-messages.ts';
-import { rejectAfter, takeOverErrors } from './connect.ts';
+import { revisionFromInt64 } from './etcd-messages.ts';
+import { rejectAfter, removeEtcd3ErrorListener } from './connect.ts';
 import type { Renewal } from '../store/store.ts';
 
 type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
@@ -28,7 +28,7 @@ export class KeepaliveStreams {
       else this.#idle = stream;
       return {
         ttlSeconds: Number(TTL),
-        revision: revisionOf(header.revision),
+        revision: revisionFromInt64(header.revision),
         raftTerm: Number(header.raft_term),
         sentAfterMs: 0,
       };
@@ -59,7 +59,7 @@ class KeepaliveStream {
 
   constructor(stream: GrpcStream) {
     this.#stream = stream;
-    takeOverErrors(stream);
+    removeEtcd3ErrorListener(stream);
     stream
       .on('data', (answer) => this.#resolve?.(answer))
       .on('error', (error) => this.#fail(error))

@@ -10,7 +10,7 @@ const graceMs = 100;
 
 type Connect = (endpoint: string) => Etcd3;
 
-export interface MemberProbeOptions {
+interface MemberProbeOptions {
   readonly endpoints: () => readonly string[];
   /** Returns the endpoint that the store's calls go to. */
   readonly inUse: () => string;
@@ -41,7 +41,7 @@ export class MemberProbe implements StoreMembers {
     const clients = this.#openClients();
     const members = await this.#list(clients.connect).finally(clients.close);
     return members.map(({ ID, peerURLs }) => ({
-      id: hex(ID),
+      id: formatMemberId(ID),
       hosts: memberHosts(peerURLs, this.#options.endpoints()),
     }));
   }
@@ -59,7 +59,7 @@ export class MemberProbe implements StoreMembers {
       for (const id of this.#silent)
         if (!members.some(({ ID }) => ID === id)) this.#silent.delete(id);
       // A member may advertise an address that is of no use here, so the id in the answer decides.
-      const advertised = members.flatMap(({ clientURLs }) => clientURLs.filter(isRemote));
+      const advertised = members.flatMap(({ clientURLs }) => clientURLs.filter(isRemoteUrl));
       const urls = [...new Set([...this.#options.endpoints(), ...advertised])];
       const answers = urls.map(async (url) => whoAnswers(connect(url), key));
       const asked = members.map(({ ID }) => ({
@@ -71,7 +71,7 @@ export class MemberProbe implements StoreMembers {
       await (expected.length === 0 ? asking : Promise.all(expected.map(({ done }) => done)));
       await rejectAfter(graceMs, asking).catch(() => undefined);
       return members.map(({ ID, name, isLearner }) => {
-        return { id: hex(ID), name, isLearner, answers: !this.#silent.has(ID) };
+        return { id: formatMemberId(ID), name, isLearner, answers: !this.#silent.has(ID) };
       });
     } finally {
       void asking.then(close);
@@ -137,11 +137,11 @@ async function whoAnswers(client: Etcd3, key: string): Promise<string> {
  * there, which says nothing: it then runs where the configured endpoints lead.
  */
 export function memberHosts(peerUrls: readonly string[], endpoints: readonly string[]): string[] {
-  const remote = peerUrls.filter(isRemote);
+  const remote = peerUrls.filter(isRemoteUrl);
   return [...new Set((remote.length > 0 ? remote : endpoints).map(hostOf))];
 }
 
-export function isRemote(url: string): boolean {
+export function isRemoteUrl(url: string): boolean {
   return !/^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/.test(hostOf(url));
 }
 
@@ -151,6 +151,6 @@ export function hostOf(url: string): string {
 }
 
 /** Writes an id as etcdctl does. */
-export function hex(id: string): string {
+export function formatMemberId(id: string): string {
   return BigInt(id).toString(16);
 }

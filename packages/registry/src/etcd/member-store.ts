@@ -3,7 +3,7 @@ import type { Etcd3 } from 'etcd3';
 import { callDeadlineMs, connect, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
-import { bounds } from './etcd-messages.ts';
+import { rangeRequestBounds } from './etcd-messages.ts';
 import { openEtcdWatch } from './etcd-watch.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { readLogPosition } from './log-position.ts';
@@ -22,7 +22,7 @@ import type {
   WatchRange,
 } from '../store/store.ts';
 
-export interface MemberStoreOptions {
+interface MemberStoreOptions {
   readonly endpoint: string;
   readonly tls: EtcdTls | undefined;
   /** How errors name etcd. They reach a user only when no other member answers either. */
@@ -122,7 +122,7 @@ export class MemberStore implements Member {
     return openEtcdWatch({
       client: connection.client.watchClient,
       requests: ranges.map(({ range, from, withBefore = false }) => ({
-        ...bounds(range),
+        ...rangeRequestBounds(range),
         start_revision: from,
         prev_kv: withBefore,
         // With previous values, the events of many revisions can exceed the maximum size of a

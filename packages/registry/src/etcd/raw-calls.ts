@@ -38,11 +38,11 @@ export function withRawMessages(call: Call): Call {
 
 /** @param client - one that uses `withRawMessages` */
 export async function sendTxn(client: Etcd3, txn: Txn): Promise<TxnResult> {
-  return decodeTxnResponse(bytesOf(await client.kv.txn(new EncodedTxn(txn))));
+  return decodeTxnResponse(rawResponseBytes(await client.kv.txn(new EncodedTxn(txn))));
 }
 
 /** Returns a response that etcd3's types describe as decoded. */
-export function bytesOf(response: unknown): Buffer {
+export function rawResponseBytes(response: unknown): Buffer {
   if (Buffer.isBuffer(response)) return response;
   throw new Error('this version of grpc-js ignores callInvocationTransformer');
 }

@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 import { Reader } from 'protobufjs/minimal.js';
-import { revisionOf } from './etcd-messages.ts';
-import type { KeyEvent, Page, StoredKey, TxnResult } from '../store/store.ts';
+import { revisionFromInt64 } from './etcd-messages.ts';
+import type { KeyEvent, RangePage, StoredKey, TxnResult } from '../store/store.ts';
 
 /**
  * Decoders for etcd's frequent responses. The numbers of their fields are in etcd3's `rpc.proto`
@@ -23,7 +23,7 @@ export interface WatchResponse {
 
 export function decodeTxnResponse(bytes: Buffer): TxnResult {
   const reader = Reader.create(bytes);
-  const gets: Page[] = [];
+  const gets: RangePage[] = [];
   const result = { succeeded: false, revision: 0, gets };
   while (reader.pos < reader.len) {
     const tag = reader.uint32();
@@ -75,7 +75,7 @@ function readHeader(reader: Reader): Revision {
 }
 
 /** Adds the answer to `gets` if it is that of a get. */
-function readResponseOp(reader: Reader, gets: Page[]): void {
+function readResponseOp(reader: Reader, gets: RangePage[]): void {
   for (const end = readEnd(reader); reader.pos < end;) {
     const tag = reader.uint32();
     if (tag >>> 3 === 1) gets.push(readPage(reader));
@@ -83,7 +83,7 @@ function readResponseOp(reader: Reader, gets: Page[]): void {
   }
 }
 
-function readPage(reader: Reader): Page {
+function readPage(reader: Reader): RangePage {
   const keys: StoredKey[] = [];
   const page = { keys, more: false, count: 0 };
   for (const end = readEnd(reader); reader.pos < end;) {
@@ -145,7 +145,7 @@ function readEnd(reader: Reader): number {
 function readNumber(reader: Reader): number {
   const { low, high } = reader.int64();
   // Without this shortcut, V8 would keep even small revisions as floating-point numbers.
-  return high === 0 && low >= 0 ? low : revisionOf(high * 2 ** 32 + (low >>> 0));
+  return high === 0 && low >= 0 ? low : revisionFromInt64(high * 2 ** 32 + (low >>> 0));
 }
 
 function readLease(reader: Reader): string | null {

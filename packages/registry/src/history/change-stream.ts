@@ -2,7 +2,7 @@ import { backoffMs, StoreUnavailableError } from '@muster/core';
 import type { ChangeBatch, Revision } from '@muster/core';
 import { decodeTransaction, splitTransactions } from './decode-changes.ts';
 import type { HistoryEnd } from './history-end.ts';
-import { CompactedError, keyOf, revisionAt } from '../store/store.ts';
+import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 import { WatchReader } from './watch-reader.ts';
 import type { StoreContext } from '../view/store-context.ts';
@@ -97,7 +97,7 @@ export class ChangeStream {
   async #decode(events: readonly KeyEvent[]): Promise<ChangeBatch | null> {
     const { identity, keys } = this.#options;
     const [first] = events;
-    const revision = first === undefined ? this.#next : revisionAt(first);
+    const revision = first === undefined ? this.#next : eventRevision(first);
     // Wiping the store removes the `cluster` record too. An event in the past proves nothing,
     // because an operator may have accepted the store since. The current record decides.
     const isOfCluster = events.some((event) => keyOf(event) === keys.cluster);

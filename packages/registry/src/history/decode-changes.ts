@@ -1,15 +1,15 @@
 import type { ChangeBatch, RecordChange, Revision } from '@muster/core';
-import type { Keys, PathOf } from '../records/keys.ts';
-import type { Kind, RecordOf } from '../records/kind.ts';
+import type { KeyPathOf, Keys } from '../records/keys.ts';
+import type { RecordKind, RecordOf } from '../records/kind.ts';
 import { kinds } from '../records/kinds.ts';
 import type { KindName, Kinds } from '../records/kinds.ts';
-import { CompactedError, keyOf, revisionAt } from '../store/store.ts';
+import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 
 /** The changes that follow from the table of kinds. */
 type KindChange = {
   [K in KindName]: Kinds[K] extends { hasEvents: true }
-    ? PathOf<K> & { index: number } & Record<'before' | 'after', RecordOf<Kinds[K]> | null>
+    ? KeyPathOf<K> & { index: number } & Record<'before' | 'after', RecordOf<Kinds[K]> | null>
     : never;
 }[KindName];
 
@@ -18,7 +18,7 @@ export function splitTransactions(events: readonly KeyEvent[]): readonly KeyEven
   const transactions: KeyEvent[][] = [];
   let last: Revision = 0;
   for (const event of events) {
-    const revision = revisionAt(event);
+    const revision = eventRevision(event);
     if (revision === last) transactions.at(-1)?.push(event);
     else transactions.push([event]);
     last = revision;
@@ -47,7 +47,7 @@ function decode(keys: Keys, event: KeyEvent, index: number): RecordChange | null
     throw new CompactedError('etcd has compacted the previous values');
   const key = keyOf(event);
   const path = keys.path(key);
-  const kind: Kind | null = path.type === 'unknown' ? null : kinds[path.type];
+  const kind: RecordKind | null = path.type === 'unknown' ? null : kinds[path.type];
   if (kind?.hasEvents !== true) return null;
   const was = event.before && kind.parse(path, event.before);
   const is = event.type === 'put' ? kind.parse(path, event.stored) : null;

@@ -2,7 +2,7 @@ import type { Revision } from '@muster/core';
 import { get } from '../store/store.ts';
 import type { KeyEvent, KeyRange, Store } from '../store/store.ts';
 
-export interface HistoryEndFacts {
+interface HistoryEndFacts {
   /** The reader gets the changes after this revision. */
   readonly after: Revision;
   /** The newest revision when the reader was opened. */

@@ -10,7 +10,7 @@ import { findHistoryEnd } from './history-end.ts';
 import { CompactedError, get, oneKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
-export interface StoreHistoryOptions extends StoreContext {
+interface StoreHistoryOptions extends StoreContext {
   /** Aborts when the registry is closed. */
   readonly closing: AbortSignal;
 }

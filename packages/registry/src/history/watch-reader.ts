@@ -1,13 +1,13 @@
 import type { Clock, Revision } from '@muster/core';
 import type { KeyEvent, Store, Watch, WatchRange } from '../store/store.ts';
 
-export interface WatchedEvents {
+interface WatchedEvents {
   readonly events: readonly KeyEvent[];
   /** The events are complete up to this revision. */
   readonly revision: Revision;
 }
 
-export interface WatchReaderOptions {
+interface WatchReaderOptions {
   readonly store: Store;
   readonly range: WatchRange;
   readonly clock: Clock;

@@ -17,7 +17,7 @@ export interface Candidate {
   readonly ttlSeconds?: number;
 }
 
-export interface CampaignOptions extends StoreContext {
+interface CampaignOptions extends StoreContext {
   readonly candidate: Candidate;
   /** Aborts when the registry is closed. This ends campaigns and leadership. */
   readonly closing: AbortSignal;

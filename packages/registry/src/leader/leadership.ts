@@ -24,7 +24,12 @@ import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentials } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { leaderCredentials } from '../discovery/credential-registry.ts';
-import { etcdLimits, recordWrite, removal, writeChanges } from '../records/conditional-writes.ts';
+import {
+  etcdTxnLimits,
+  recordWrite,
+  removalWrite,
+  writeChanges,
+} from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
@@ -32,9 +37,9 @@ import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
-import { rolloutChanges } from '../records/project-writes.ts';
+import { rolloutWrites } from '../records/project-writes.ts';
 import { encodeRestore, releaseWrite } from '../records/restore-codec.ts';
-import { lossChange } from '../records/unit-writes.ts';
+import { machineLossWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
@@ -43,11 +48,11 @@ import { newNonce } from '../store/nonce.ts';
 import { renewEveryMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare, Store } from '../store/store.ts';
-import { addressWrites, placementWrite, sizeOf, splitChange } from './placement-writes.ts';
+import { addressWrites, placementWrite, splitLargeWrite, txnOpCount } from './placement-writes.ts';
 import { certificateStore } from './certificate-store.ts';
-import { endOfLoss, taskChange } from './machine-writes.ts';
+import { endLossWrites, machineTaskWrite } from './machine-writes.ts';
 
-export interface LeadershipOptions {
+interface LeadershipOptions {
   readonly store: Store;
   readonly keys: Keys;
   readonly clock: Clock;
@@ -163,11 +168,11 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeTask(change: TaskChange): Promise<CommitResult> {
-    return this.#one(taskChange(this.#options.keys, change));
+    return this.#one(machineTaskWrite(this.#options.keys, change));
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
-    return this.#all(rolloutChanges(this.#options.keys, step));
+    return this.#all(rolloutWrites(this.#options.keys, step));
   }
 
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
@@ -199,7 +204,7 @@ export class StoreLeadership implements Leadership {
   }
 
   async endLosses(losses: readonly Loss[]): Promise<void> {
-    await this.#enqueueWrites(losses.flatMap((loss) => endOfLoss(this.#options.keys, loss)));
+    await this.#enqueueWrites(losses.flatMap((loss) => endLossWrites(this.#options.keys, loss)));
   }
 
   async endHold(
@@ -207,7 +212,9 @@ export class StoreLeadership implements Leadership {
     losses: readonly Omit<Loss, 'modRevision'>[],
   ): Promise<CommitResult> {
     const { keys } = this.#options;
-    const result = await this.#all(losses.map((loss) => lossChange(keys, { loss, expect: 0 })));
+    const result = await this.#all(
+      losses.map((loss) => machineLossWrite(keys, { loss, expect: 0 })),
+    );
     if (result !== 'committed') return result;
     const over = { ...restore, hold: 'over' } as const;
     return this.#one(recordWrite(keys.restore, restore.modRevision, over, encodeRestore));
@@ -220,7 +227,7 @@ export class StoreLeadership implements Leadership {
     const { keys } = this.#options;
     const outcomes = await this.#enqueueWrites([
       ...add.map((release) => releaseWrite(keys, release)),
-      ...ended.map((each) => removal(keys.release(each.machine, each.unit), each.modRevision)),
+      ...ended.map((each) => removalWrite(keys.release(each.machine, each.unit), each.modRevision)),
     ]);
     if (outcomes.some(({ type }) => type === 'fenced')) return null;
     return outcomes.findLast((each) => each.type === 'written')?.revision ?? 0;
@@ -228,12 +235,14 @@ export class StoreLeadership implements Leadership {
 
   async removeFiles(files: ReadonlyMap<string, Revision>): Promise<number> {
     const { keys } = this.#options;
-    return this.#remove([...files].map(([hash, revision]) => removal(keys.file(hash), revision)));
+    return this.#remove(
+      [...files].map(([hash, revision]) => removalWrite(keys.file(hash), revision)),
+    );
   }
 
   async removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number> {
     const { keys } = this.#options;
-    return this.#remove([...trees].map(([id, revision]) => removal(keys.tree(id), revision)));
+    return this.#remove([...trees].map(([id, revision]) => removalWrite(keys.tree(id), revision)));
   }
 
   async #remove(changes: readonly ConditionalWrite[]): Promise<number> {
@@ -288,7 +297,7 @@ export class StoreLeadership implements Leadership {
     };
     for (const change of changes) {
       const whole = placementWrite(this.#options, change, at);
-      if (sizeOf(whole) <= etcdLimits.maxOps) {
+      if (txnOpCount(whole) <= etcdTxnLimits.maxOps) {
         batch.push(whole);
         continue;
       }
@@ -306,7 +315,7 @@ export class StoreLeadership implements Leadership {
    */
   async #writeInParts(whole: ConditionalWrite): Promise<WriteOutcome> {
     let last: WriteOutcome = { type: 'fenced' };
-    for (const part of splitChange(this.#options.keys, whole)) {
+    for (const part of splitLargeWrite(this.#options.keys, whole)) {
       const [outcome] = await this.#write([part]);
       last = outcome ?? { type: 'fenced' };
       if (last.type !== 'written') break;

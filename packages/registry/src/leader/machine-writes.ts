@@ -1,12 +1,12 @@
 import type { Loss, TaskChange } from '@muster/core';
-import { removal } from '../records/conditional-writes.ts';
+import { removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 
-export function taskChange(
+export function machineTaskWrite(
   keys: Keys,
   { record, machineRevision, group, lastCordon }: TaskChange,
 ): ConditionalWrite {
@@ -32,11 +32,11 @@ export function taskChange(
  * Ends a loss. The settings of a forgotten machine are removed with it, but only if the machine is
  * still absent.
  */
-export function endOfLoss(
+export function endLossWrites(
   keys: Keys,
   { machine, isForgotten, modRevision }: Loss,
 ): ConditionalWrite[] {
-  const end = removal(keys.loss(machine), modRevision);
+  const end = removalWrite(keys.loss(machine), modRevision);
   if (!isForgotten) return [end];
   const whole: ConditionalWrite = {
     expect: new Map([...end.expect, [keys.machine(machine), 0]]),

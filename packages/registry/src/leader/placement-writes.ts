@@ -1,14 +1,14 @@
 import type { AddressChange, AuditEntry, PlacementChange, Revision } from '@muster/core';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
-import { etcdLimits } from '../records/conditional-writes.ts';
+import { etcdTxnLimits } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeAddress, homeOperation } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { inParts, put, remove } from '../store/store.ts';
+import { inChunks, put, remove } from '../store/store.ts';
 import type { Delete, Put } from '../store/store.ts';
-import { inFittingParts } from '../records/fitting-parts.ts';
+import { chunksFittingTxn } from '../records/txn-chunks.ts';
 
 export function placementWrite(
   { keys, fence }: { readonly keys: Keys; readonly fence: Revision },
@@ -64,7 +64,7 @@ function withTimes(
 }
 
 /** Returns the number of operations or of compares with the fence, whichever is larger. */
-export function sizeOf({ expect, ops, audit }: ConditionalWrite): number {
+export function txnOpCount({ expect, ops, audit }: ConditionalWrite): number {
   return Math.max(ops.length + (audit === undefined ? 0 : 1), expect.size + 1);
 }
 
@@ -72,14 +72,14 @@ export function sizeOf({ expect, ops, audit }: ConditionalWrite): number {
  * Splits a change into parts that each fit into one transaction. Each part has the audit entries
  * for what it removes.
  */
-export function splitChange(
+export function splitLargeWrite(
   keys: Keys,
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
   // Besides its machines, each part compares the leader, the unit, the placement, the home, the
   // runs, the rolling change and the last cordon.
-  const size = etcdLimits.maxOps - 7;
-  return inParts(ops, size).map((some) => {
+  const size = etcdTxnLimits.maxOps - 7;
+  return inChunks(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
     const ownAudit = audit.filter((entry) => {
       return entry.type === 'withdrawn' && removed.has(keys.assignment(entry.machine, entry.unit));
@@ -112,7 +112,7 @@ export function addressWrites(keys: Keys, change: AddressChange): ConditionalWri
   const keyOn = (machine: string): string => keys.address(change.unit, machine);
   const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));
   const ops = [...puts, ...change.remove.map(keyOn).map(remove)];
-  return inFittingParts(ops, etcdLimits.maxOps / 2).map((part) => ({
+  return chunksFittingTxn(ops, etcdTxnLimits.maxOps / 2).map((part) => ({
     expect: new Map(),
     ops: part,
     nonce: null,

@@ -3,7 +3,7 @@ import { AlarmAction, AlarmType } from 'etcd3';
 import type { Etcd3 } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 
-const defragmentLimitMs = 10 * 60_000;
+const defragmentTimeoutMs = 10 * 60_000;
 
 /** What a member of etcd says about itself. It needs no majority for that. */
 export interface MemberStatus {
@@ -59,9 +59,9 @@ export class EtcdMaintenance {
     // A connection of its own is not replaced when other calls get no answer.
     const store = this.#store.at(endpoint);
     const call = ({ maintenance }: Etcd3): Promise<unknown> =>
-      maintenance.defragment({ deadline: Date.now() + defragmentLimitMs });
+      maintenance.defragment({ deadline: Date.now() + defragmentTimeoutMs });
     try {
-      await store.requestAt(endpoint, 'defragment', call, defragmentLimitMs);
+      await store.requestAt(endpoint, 'defragment', call, defragmentTimeoutMs);
     } finally {
       await store.close();
     }

@@ -1,5 +1,5 @@
 import type { Etcd3 } from 'etcd3';
-import { bounds } from '../etcd/etcd-messages.ts';
+import { rangeRequestBounds } from '../etcd/etcd-messages.ts';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { keysOf } from '../records/keys.ts';
 import { oneKey } from '../store/store.ts';
@@ -100,7 +100,7 @@ export class EtcdUsers {
     return [keys.all, ...ranges].map((range) => ({
       permType: range === keys.all ? 'Read' : 'Readwrite',
       range_end: Buffer.alloc(0),
-      ...bounds(range),
+      ...rangeRequestBounds(range),
     }));
   }
 

@@ -7,7 +7,7 @@ import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
 import type { Etcd3, ISnapshotResponse } from 'etcd3';
 import { translateEtcdError } from '../etcd/etcd-errors.ts';
-import { bounds } from '../etcd/etcd-messages.ts';
+import { rangeRequestBounds } from '../etcd/etcd-messages.ts';
 import { rejectAfter } from '../etcd/connect.ts';
 import { parseAuthorities } from '../records/access-codec.ts';
 import { parseAssignment, parseCluster, parseUnit } from '../records/codec.ts';
@@ -147,7 +147,10 @@ export class MemberData {
   async *#read(range: KeyRange, what: keyof typeof pageLimits): AsyncGenerator<StoredKey> {
     const options = { serializable: true, keys_only: what === 'keys', limit: pageLimits[what] };
     for (let rest: KeyRange | null = range; rest !== null;) {
-      const call = this.#client.kv.range({ ...bounds(rest), ...options }, { deadline: Infinity });
+      const call = this.#client.kv.range(
+        { ...rangeRequestBounds(rest), ...options },
+        { deadline: Infinity },
+      );
       const { kvs, more } = await this.#ask('answer a read', call);
       for (const { key, value, create_revision: created, mod_revision: modified } of kvs) {
         const revisions = { createRevision: Number(created), modRevision: Number(modified) };

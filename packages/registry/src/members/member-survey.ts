@@ -3,7 +3,7 @@ import type { SeenMember } from '@muster/core/recovery';
 import type { IMember } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { requireLeader } from '../etcd/etcd-watch.ts';
-import { hex, isRemote, memberHosts } from '../etcd/member-probe.ts';
+import { formatMemberId, isRemoteUrl, memberHosts } from '../etcd/member-probe.ts';
 import { isPermissionDenied } from '../store/store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 
@@ -42,7 +42,7 @@ export class MemberSurvey {
     const first = Promise.any(lists).catch(() => this.#listed);
     // A member may advertise an address that is of no use here, so the id in an answer decides.
     const askOthers = async (): Promise<(Answer | null)[]> => {
-      const urls = (await first).flatMap(({ clientURLs }) => clientURLs.filter(isRemote));
+      const urls = (await first).flatMap(({ clientURLs }) => clientURLs.filter(isRemoteUrl));
       return this.#askAll(urls.filter((url) => !endpoints.includes(url)));
     };
     const answers = (await Promise.all([this.#askAll(endpoints), askOthers()])).flat();
@@ -50,9 +50,9 @@ export class MemberSurvey {
     const current = lists[answers.findIndex((answer) => answer?.hasLeader === true)];
     this.#listed = await (current?.catch(() => first) ?? first);
     return this.#listed.map(({ ID, name, isLearner, peerURLs, clientURLs }) => {
-      const answer = answers.find((each) => each?.id === hex(ID));
+      const answer = answers.find((each) => each?.id === formatMemberId(ID));
       return {
-        ...(answer ?? { id: hex(ID), ...noAnswer }),
+        ...(answer ?? { id: formatMemberId(ID), ...noAnswer }),
         name,
         host: memberHosts(peerURLs, endpoints)[0] ?? '',
         isLearner,
@@ -87,7 +87,7 @@ export class MemberSurvey {
     const status = await new EtcdMaintenance(this.#store).status(url);
     const { version, databaseBytes, hasQuotaAlarm } = status;
     const hasLeader = status.leader !== null;
-    return { id: hex(status.id), hasLeader, version, databaseBytes, hasQuotaAlarm };
+    return { id: formatMemberId(status.id), hasLeader, version, databaseBytes, hasQuotaAlarm };
   }
 
   /** etcd 3.5.28 to 31 show their status only to the role root, which workers lack. */
@@ -99,7 +99,7 @@ export class MemberSurvey {
         () => true,
         () => false,
       );
-      return { ...noAnswer, id: hex(header.member_id), hasLeader };
+      return { ...noAnswer, id: formatMemberId(header.member_id), hasLeader };
     });
   }
 }

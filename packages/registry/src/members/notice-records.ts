@@ -10,7 +10,7 @@ import type { Store } from '../store/store.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 /** Why machines may need a notice. */
-export interface NoticeGrounds {
+interface NoticeGrounds {
   readonly restore: Restore | null;
   /** A server has changed its address at some time. */
   readonly isAnnounced: boolean;

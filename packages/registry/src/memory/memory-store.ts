@@ -7,7 +7,7 @@ import type {
   Compare,
   Get,
   KeyEvent,
-  Page,
+  RangePage,
   Store,
   StoredKey,
   Txn,
@@ -31,7 +31,7 @@ interface Commit {
   readonly events: readonly KeyEvent[];
 }
 
-export interface MemoryStoreOptions {
+interface MemoryStoreOptions {
   /** Leases end by this clock. Without a clock they last until a test ends them. */
   readonly clock?: Pick<Clock, 'monotonic'>;
   /**
@@ -231,7 +231,7 @@ export class MemoryStore {
         throw new InvalidInputError('the store refused a write: the key is not on that lease');
     }
     const revision = this.#revision + 1;
-    const gets: Page[] = [];
+    const gets: RangePage[] = [];
     const events: KeyEvent[] = [];
     for (const op of ops) {
       if (op.type === 'get') gets.push(this.#get(op));
@@ -249,7 +249,7 @@ export class MemoryStore {
     return { succeeded, revision: this.#revision, gets };
   }
 
-  #get({ range, limit = 0, revision, newestFirst = false }: Get): Page {
+  #get({ range, limit = 0, revision, newestFirst = false }: Get): RangePage {
     if (revision !== undefined && revision < this.#compacted) {
       throw this.#tooOld();
     }

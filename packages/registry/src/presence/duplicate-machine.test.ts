@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { detectDuplicateMachine, wasRenewed } from './duplicate-machine.ts';
+import { detectDuplicateMachine, wasLeaseRenewed } from './duplicate-machine.ts';
 import type { PresenceRecord } from '../records/codec.ts';
 import { silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
@@ -16,7 +16,7 @@ test.each<[string, number, number, number, boolean]>([
   ['little left, and renewed', 0, 7, 400, true],
   ['at its end', 0, 0, 900, false],
 ])('%s: %d s, then %d s after %d ms', (_, first, left, passedMs, expected) => {
-  expect(wasRenewed({ leftSeconds: first }, { leftSeconds: left }, passedMs)).toBe(expected);
+  expect(wasLeaseRenewed({ leftSeconds: first }, { leftSeconds: left }, passedMs)).toBe(expected);
 });
 
 /**

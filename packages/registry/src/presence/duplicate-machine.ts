@@ -11,7 +11,7 @@ export interface StoredPresence {
   readonly record: PresenceRecord | null;
 }
 
-export interface DuplicateCheckOptions {
+interface DuplicateCheckOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -56,7 +56,7 @@ export async function detectDuplicateMachine(options: DuplicateCheckOptions): Pr
     const passedMs = clock.monotonic() - before.at;
     const left = await store.leaseLeft(lease);
     if (left === null) return;
-    if (!wasRenewed(before, left, passedMs)) continue;
+    if (!wasLeaseRenewed(before, left, passedMs)) continue;
     before = { leftSeconds: left.leftSeconds, at: clock.monotonic() };
     const { raftTerm = 0 } = left;
     // A member that lags behind reports an earlier term.
@@ -70,7 +70,7 @@ export async function detectDuplicateMachine(options: DuplicateCheckOptions): Pr
  * seconds, rounded down, so the number need not grow if the lease is renewed within a second.
  * @param passedMs - time from the answer with `before` to the request for `left`
  */
-export function wasRenewed(
+export function wasLeaseRenewed(
   before: { readonly leftSeconds: number },
   left: { readonly leftSeconds: number },
   passedMs: number,

@@ -5,7 +5,7 @@ import { newNonce } from '../store/nonce.ts';
 import { get, put, remove } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-export interface HandOverOptions {
+interface HandOverOptions {
   readonly store: Store;
   readonly keys: Keys;
   readonly clock: Clock;

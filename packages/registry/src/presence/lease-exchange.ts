@@ -1,22 +1,22 @@
 import { backoffMs, withTimeout } from '@muster/core';
 import { moveStatesToLease } from './move-records.ts';
-import type { RegisterOptions, Session } from './presence-options.ts';
-import type { RegistrationParts } from './registration.ts';
+import type { PresenceSession, RegisterOptions } from './presence-options.ts';
+import type { RegistrationContext } from './registration.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Renewal } from '../store/store.ts';
 
 /** The access of an exchange to the session of `Presence`. */
-export interface SessionHolder {
-  readonly current: () => Session | null;
-  readonly replace: (session: Session) => void;
-  readonly end: (session: Session, reason: string) => void;
+interface SessionAccess {
+  readonly current: () => PresenceSession | null;
+  readonly replace: (session: PresenceSession) => void;
+  readonly end: (session: PresenceSession, reason: string) => void;
 }
 
 /**
  * A paused leader of etcd takes the lease for expired after 6 s at the earliest. The election and
  * the next renewal need up to 4.5 s of that, so the probe must be short.
  */
-const probeLimitMs = 1000;
+const probeTimeoutMs = 1000;
 /** The agent writes its states again when the session changes, normally within this time. */
 const republishMs = 1000;
 const maxRetryMs = 10_000;
@@ -28,8 +28,8 @@ const maxRetryMs = 10_000;
  * It cannot know the new lease. The presence record exists throughout.
  */
 export class LeaseExchange {
-  readonly #parts: RegistrationParts;
-  readonly #session: SessionHolder;
+  readonly #parts: RegistrationContext;
+  readonly #session: SessionAccess;
   /** The raft term in the last renewal. */
   #seenTerm = 0;
   /** All members have answered in this raft term, so none of them is a former leader. */
@@ -41,13 +41,13 @@ export class LeaseExchange {
   #retryAt = -Infinity;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(parts: RegistrationParts, session: SessionHolder) {
+  constructor(parts: RegistrationContext, session: SessionAccess) {
     this.#parts = parts;
     this.#session = session;
   }
 
   /** Takes note of an answered renewal. @returns whether `runIfDue` has to be called */
-  isDueAfter(session: Session, { raftTerm = 0 }: Renewal): boolean {
+  isDueAfter(session: PresenceSession, { raftTerm = 0 }: Renewal): boolean {
     this.#seenTerm = raftTerm;
     return this.#isDue(session);
   }
@@ -75,13 +75,13 @@ export class LeaseExchange {
     return this.#running;
   }
 
-  #isDue({ raftTerm }: Session): boolean {
+  #isDue({ raftTerm }: PresenceSession): boolean {
     const isExposed = this.#seenTerm > Math.max(raftTerm, this.#safeTerm);
     if (!isExposed) this.#attempts = 0;
     return isExposed && this.#parts.clock.monotonic() >= this.#retryAt;
   }
 
-  async #run(old: Session, options: RegisterOptions): Promise<void> {
+  async #run(old: PresenceSession, options: RegisterOptions): Promise<void> {
     const { store, keys, machineId, clock, log, closing } = this.#parts;
     const raftTerm = this.#seenTerm;
     this.#attempts += 1;
@@ -102,12 +102,15 @@ export class LeaseExchange {
   async #doAllAnswer(): Promise<boolean> {
     const { probeMembers, clock, closing } = this.#parts;
     const probe = probeMembers().catch(() => null);
-    const members = await withTimeout(probe, probeLimitMs, clock, closing);
+    const members = await withTimeout(probe, probeTimeoutMs, clock, closing);
     return members !== null && members.length > 0 && members.every(({ answers }) => answers);
   }
 
   /** Replaces the session. @returns the new lease; null: something has changed meanwhile */
-  async #movePresence(old: Session, { leaseStore }: RegisterOptions): Promise<string | null> {
+  async #movePresence(
+    old: PresenceSession,
+    { leaseStore }: RegisterOptions,
+  ): Promise<string | null> {
     const { store, identity, keys, machineId, clock, record, listeners, facts } = this.#parts;
     const key = keys.machine(machineId);
     await identity.ensure();

@@ -1,6 +1,6 @@
 import type { LeaseAge, MachineLeases } from '@muster/core';
 import type { Keys } from '../records/keys.ts';
-import { get, inParts, oneKey } from '../store/store.ts';
+import { get, inChunks, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 /** etcd's limit of operations in one transaction. The leases that one finds are read in parallel. */
@@ -18,7 +18,7 @@ export class StoreMachineLeases implements MachineLeases {
 
   async ages(machines: readonly string[]): Promise<ReadonlyMap<string, LeaseAge>> {
     const ages = new Map<string, LeaseAge>();
-    for (const part of inParts(machines, getsPerTxn)) {
+    for (const part of inChunks(machines, getsPerTxn)) {
       const reads = part.map((machine) => get(oneKey(this.#keys.machine(machine))));
       const { gets } = await this.#store.txn({ success: reads });
       await Promise.all(

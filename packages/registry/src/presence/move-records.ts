@@ -1,9 +1,9 @@
-import { inFittingParts, maxLeasedPuts } from '../records/fitting-parts.ts';
+import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
 import type { Keys } from '../records/keys.ts';
 import { get, LeaseGoneError, oneKey, put } from '../store/store.ts';
-import type { Get, Page, Store, StoredKey } from '../store/store.ts';
+import type { Get, RangePage, Store, StoredKey } from '../store/store.ts';
 
-export interface MoveRecordsOptions {
+interface MoveRecordsOptions {
   readonly store: Store;
   readonly keys: Keys;
   readonly machine: string;
@@ -56,11 +56,11 @@ function readLeased({ keys, machine }: StateMove): Get[] {
   ];
 }
 
-async function moveAllStates(options: StateMove, pages: readonly Page[]): Promise<void> {
-  const size = Math.min(statesPerTxn, maxLeasedPuts(pages.flatMap(({ keys }) => keys).length));
+async function moveAllStates(options: StateMove, pages: readonly RangePage[]): Promise<void> {
+  const size = Math.min(statesPerTxn, maxPutsOnLease(pages.flatMap(({ keys }) => keys).length));
   for (const { keys } of pages) {
     const states = keys.filter(({ lease }) => lease === options.from);
-    for (const part of inFittingParts(states, size)) await moveStates(options, part);
+    for (const part of chunksFittingTxn(states, size)) await moveStates(options, part);
   }
 }
 

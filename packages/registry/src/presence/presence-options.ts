@@ -21,7 +21,7 @@ export interface PresenceOptions extends StoreContext {
 }
 
 /** The time during which this machine is registered on one lease. */
-export interface Session {
+export interface PresenceSession {
   readonly lease: string;
   readonly token: string;
   readonly ttlMs: number;

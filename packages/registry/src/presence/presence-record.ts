@@ -2,15 +2,15 @@ import type { Machine, MachineSystem, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
 import { get, oneKey, put } from '../store/store.ts';
-import type { Session } from './presence-options.ts';
+import type { PresenceSession } from './presence-options.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
-export interface OwnRecordOptions extends StoreContext {
+interface OwnRecordOptions extends StoreContext {
   readonly machineId: string;
 }
 
 /** Reads and writes the presence record of this machine. */
-export class OwnRecord {
+export class OwnPresenceRecord {
   /** It is added to the facts in each write. null: the machine says nothing about its system. */
   system: MachineSystem | null = null;
   readonly #options: OwnRecordOptions;
@@ -47,7 +47,7 @@ export class OwnRecord {
    */
   async write(
     { lease, token }: { readonly lease: string; readonly token: string },
-    machine: OwnFacts,
+    machine: PresenceFacts,
     seen: StoredPresence | null,
   ): Promise<boolean> {
     const { store, keys, machineId, clock } = this.#options;
@@ -74,7 +74,7 @@ export class OwnRecord {
 
   /** See `SystemReporter.goDown`. */
   goDown(
-    session: () => Session | null,
+    session: () => PresenceSession | null,
     system: MachineSystem,
     permission: Revision,
   ): Promise<boolean> {
@@ -84,7 +84,7 @@ export class OwnRecord {
   }
 
   async #writeIfPermitted(
-    session: () => Session | null,
+    session: () => PresenceSession | null,
     system: MachineSystem,
     permission: Revision,
   ): Promise<boolean> {
@@ -124,7 +124,7 @@ export class OwnRecord {
 export type MachineFacts = Omit<Machine, 'modRevision' | 'awaySince' | 'isShuttingDown' | 'at'>;
 
 /** `MachineFacts` and whether the machine is shutting down. */
-export type OwnFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
+export type PresenceFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
 
 /** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
 export interface SystemReporter {

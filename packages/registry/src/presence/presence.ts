@@ -8,16 +8,16 @@ import {
 import type { Clock, LeaseTerm, Revision, Unsubscribe } from '@muster/core';
 import { LeaseExchange } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
-import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
-import { OwnRecord } from './presence-record.ts';
+import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
+import { OwnPresenceRecord } from './presence-record.ts';
 import { moveRecordsToLease } from './move-records.ts';
 import { renewalDeadlineMs, renewEveryMs } from '../store/renewal-times.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import { registerOnNewLease, resumeLease } from './registration.ts';
-import type { RegistrationParts } from './registration.ts';
-import type { MachineFacts, OwnFacts, SystemReporter } from './presence-record.ts';
+import type { RegistrationContext } from './registration.ts';
+import type { MachineFacts, PresenceFacts, SystemReporter } from './presence-record.ts';
 import { handOver } from './hand-over.ts';
-import { isAnswer } from '../store/connectivity.ts';
+import { isErrorResponse } from '../store/connectivity.ts';
 
 const retryMs = 500;
 const maxRetryMs = 5000;
@@ -37,8 +37,8 @@ export class Presence {
   /** Whether the machine has units with `OnPartition=stop`. It then renews its lease more often. */
   isUrgent = false;
   readonly #options: PresenceOptions;
-  readonly #record: OwnRecord;
-  readonly #parts: RegistrationParts;
+  readonly #record: OwnPresenceRecord;
+  readonly #parts: RegistrationContext;
   readonly #exchange: LeaseExchange;
   readonly #changed = new Listeners();
   readonly #listeners = new LeaseListeners();
@@ -50,14 +50,14 @@ export class Presence {
   #facts: MachineFacts | null = null;
   /** When the machine began to shut down, ms since the epoch. null: it is not shutting down. */
   #shutdownAt: number | null = null;
-  #session: Session | null = null;
+  #session: PresenceSession | null = null;
   #mustCheck = false;
   #term: LeaseTerm | null = null;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(options: PresenceOptions) {
     this.#options = options;
-    this.#record = new OwnRecord(options);
+    this.#record = new OwnPresenceRecord(options);
     this.#parts = {
       ...options,
       record: this.#record,
@@ -265,7 +265,7 @@ export class Presence {
    * Sends one renewal. If the lease is gone, the session ends.
    * @returns boot-clock ms at which the answered renewal was sent; null: no answer
    */
-  async #renew(session: Session): Promise<number | null> {
+  async #renew(session: PresenceSession): Promise<number | null> {
     const { store, clock, log, onRenewal } = this.#options;
     const { lease, ttlMs } = session;
     const beganAt = clock.monotonic();
@@ -304,7 +304,7 @@ export class Presence {
     }
   }
 
-  #setTerm({ ttlMs }: Pick<Session, 'ttlMs'>, sentAt: number): void {
+  #setTerm({ ttlMs }: Pick<PresenceSession, 'ttlMs'>, sentAt: number): void {
     const term = { sentAt, ttlMs };
     this.#term = term;
     this.#listeners.notify(term);
@@ -314,7 +314,7 @@ export class Presence {
    * The boot clock of a paused virtual machine stands still, so only etcd can say that the lease has
    * ended. If the listeners fail here, the next registration calls them again.
    */
-  async #loseLease(session: Session): Promise<void> {
+  async #loseLease(session: PresenceSession): Promise<void> {
     if (this.#session !== session) return;
     const { clock, log } = this.#options;
     this.#endSession(session, 'its lease is gone');
@@ -323,7 +323,7 @@ export class Presence {
     });
   }
 
-  #endSession(session: Session, reason: string): void {
+  #endSession(session: PresenceSession, reason: string): void {
     if (this.#session !== session) return;
     this.#options.log.warn({ reason }, 'this machine is no longer registered');
     this.#setSession(null);
@@ -344,13 +344,13 @@ export class Presence {
     }
   }
 
-  #currentFacts(): OwnFacts {
+  #currentFacts(): PresenceFacts {
     if (this.#facts === null) throw new Error('a presence is used before it was registered');
     const awaySince = this.#shutdownAt;
     return { ...this.#facts, awaySince, ...(awaySince === null ? {} : { isShuttingDown: true }) };
   }
 
-  #setSession(session: Session | null): void {
+  #setSession(session: PresenceSession | null): void {
     if (session !== null) {
       this.#setTerm(session, session.sentAt);
       this.#ended = new AbortController();
@@ -368,7 +368,7 @@ async function retryUnanswered<T>(clock: Clock, call: () => Promise<T>): Promise
     try {
       return await call();
     } catch (error) {
-      if (isAnswer(error) || clock.monotonic() - beganAt >= stopTimeoutMs) throw error;
+      if (isErrorResponse(error) || clock.monotonic() - beganAt >= stopTimeoutMs) throw error;
     }
     await clock.sleep(stopRetryMs, signal);
   }

@@ -1,24 +1,24 @@
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
-import type { PresenceOptions, RegisterOptions, Session } from './presence-options.ts';
-import type { OwnFacts, OwnRecord } from './presence-record.ts';
+import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
+import type { OwnPresenceRecord, PresenceFacts } from './presence-record.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
 import { get, oneKey, put, remove } from '../store/store.ts';
 
 /** The parts of `Presence` that are needed to begin a session. */
-export interface RegistrationParts extends PresenceOptions {
-  readonly record: OwnRecord;
+export interface RegistrationContext extends PresenceOptions {
+  readonly record: OwnPresenceRecord;
   readonly listeners: LeaseListeners;
-  readonly facts: () => OwnFacts;
+  readonly facts: () => PresenceFacts;
   readonly closing: AbortSignal;
 }
 
 /** Takes over the lease of an earlier process in this boot. null: that is not possible. */
 export async function resumeLease(
-  parts: RegistrationParts,
+  parts: RegistrationContext,
   { leaseStore, ttlSeconds }: RegisterOptions,
-): Promise<Session | null> {
+): Promise<PresenceSession | null> {
   const { store, identity, clock, log } = parts;
   await identity.verify();
   const facts = parts.facts();
@@ -46,9 +46,9 @@ export async function resumeLease(
 
 /** Registers on a new lease. null: the record has changed, and the caller has to try again. */
 export async function registerOnNewLease(
-  parts: RegistrationParts,
+  parts: RegistrationContext,
   { leaseStore, ttlSeconds }: RegisterOptions,
-): Promise<Session | null> {
+): Promise<PresenceSession | null> {
   const { store, identity, keys, machineId, clock, log } = parts;
   await identity.verify();
   const facts = parts.facts();

@@ -1,6 +1,6 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { StateReport } from '@muster/core';
-import { etcdLimits } from '../records/conditional-writes.ts';
+import { etcdTxnLimits } from '../records/conditional-writes.ts';
 import { keysOf } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { StateWriter } from './state-writer.ts';
@@ -38,7 +38,7 @@ async function machine(): Promise<{
   const sent: Txn[] = [];
   const txn: Store['txn'] = async (request) => {
     sent.push(request);
-    if (JSON.stringify(request).length > etcdLimits.maxBytes) throw new Error('too large');
+    if (JSON.stringify(request).length > etcdTxnLimits.maxBytes) throw new Error('too large');
     const isOfStates = request.success.some((op) => op.type !== 'get' && op.key === x);
     if (nextFate === null || !isOfStates) return store.txn(request);
     if (nextFate === 'held') held.push(request);

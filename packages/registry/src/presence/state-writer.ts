@@ -1,14 +1,14 @@
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { Revision, StateReport } from '@muster/core';
 import { encodeState } from '../records/state-codec.ts';
-import { inFittingParts, maxLeasedPuts } from '../records/fitting-parts.ts';
+import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Presence } from './presence.ts';
 import { get, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
-import type { Delete, Get, Page, Put, Store, TxnResult } from '../store/store.ts';
+import type { Delete, Get, Put, RangePage, Store, TxnResult } from '../store/store.ts';
 
-export interface StateWriterOptions {
+interface StateWriterOptions {
   readonly store: Store;
   readonly keys: Keys;
   readonly machineId: string;
@@ -69,11 +69,11 @@ export class StateWriter {
       return { keepsLease: leased.has(key), ...put(key, encodeState(report), lease) };
     });
     const added = ops.filter((op) => op.type === 'put' && !op.keepsLease).length;
-    const maxAdded = maxLeasedPuts(leased.size + added);
+    const maxAdded = maxPutsOnLease(leased.size + added);
     const size = added <= maxAdded ? statesPerTxn : Math.min(statesPerTxn, maxAdded);
     // A full etcd applies the deletes of a write that fails.
     for (const { type, key } of ops) if (type === 'delete') leased.delete(key);
-    for (const part of inFittingParts(ops, size)) {
+    for (const part of chunksFittingTxn(ops, size)) {
       await this.#write(lease, part);
       for (const { type, key } of part) if (type === 'put') leased.add(key);
     }
@@ -86,7 +86,7 @@ export class StateWriter {
   }
 
   /** Starts a new sequence of writes, without comparing what was written before. */
-  async #startSequence(lease: string, reads: readonly Get[]): Promise<readonly Page[]> {
+  async #startSequence(lease: string, reads: readonly Get[]): Promise<readonly RangePage[]> {
     const last = this.#last;
     this.#last = null;
     this.#leased = new Set();
@@ -100,7 +100,7 @@ export class StateWriter {
   }
 
   /** @returns the results of the reads among `ops` */
-  async #write(lease: string, ops: readonly (Put | Delete | Get)[]): Promise<readonly Page[]> {
+  async #write(lease: string, ops: readonly (Put | Delete | Get)[]): Promise<readonly RangePage[]> {
     const last = this.#last;
     this.#last = null;
     const value = JSON.stringify({ nonce: newNonce() });
@@ -126,7 +126,10 @@ export class StateWriter {
    * delete that arrives late is harmless, because every put of a state changes that key, and the
    * delete is then refused.
    */
-  async #writeWhileFull(last: LastWrite, ops: readonly (Delete | Get)[]): Promise<readonly Page[]> {
+  async #writeWhileFull(
+    last: LastWrite,
+    ops: readonly (Delete | Get)[],
+  ): Promise<readonly RangePage[]> {
     const result = await this.#send(last.lease, last, ops);
     if (!result.succeeded) throw this.#lostRecordError();
     this.#last = last;

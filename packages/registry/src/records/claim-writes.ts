@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 import type { HostClaim } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
-import { batchWrites, etcdLimits, recordWrite } from './conditional-writes.ts';
+import { batchWrites, etcdTxnLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './conditional-writes.ts';
 import type { Keys } from './keys.ts';
 import { encodeRouteHost, parseRouteHost } from './route-codec.ts';
@@ -13,7 +13,7 @@ interface Access {
 }
 
 /** This leaves room for `last-claim`, and for the guard of the hold after a restore. */
-const limits = { ...etcdLimits, maxOps: etcdLimits.maxOps - 2 };
+const limits = { ...etcdTxnLimits, maxOps: etcdTxnLimits.maxOps - 2 };
 
 /**
  * Writes the records of hosts and then the changes, in one transaction if they fit. Each transaction
@@ -21,7 +21,7 @@ const limits = { ...etcdLimits, maxOps: etcdLimits.maxOps - 2 };
  * A conflict ends it. That, or a crash, can leave records of unused hosts, which anybody may claim.
  * @returns one outcome for each change
  */
-export async function writeWithClaim(
+export async function writeWithHostClaim(
   { keys, read, write }: Access,
   changes: readonly ConditionalWrite[],
   { lastClaim, owners }: HostClaim,

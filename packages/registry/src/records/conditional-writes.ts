@@ -32,12 +32,12 @@ export function recordWrite<T>(
   record: T | null,
   encode: (record: T, nonce: string) => string,
 ): ConditionalWrite {
-  if (record === null) return removal(key, expected);
+  if (record === null) return removalWrite(key, expected);
   const nonce = newNonce();
   return { expect: new Map([[key, expected]]), ops: [put(key, encode(record, nonce))], nonce };
 }
 
-export function removal(key: string, expected: Revision): ConditionalWrite {
+export function removalWrite(key: string, expected: Revision): ConditionalWrite {
   return { expect: new Map([[key, expected]]), ops: [remove(key)], nonce: null };
 }
 
@@ -48,12 +48,12 @@ export type WriteOutcome =
   | { readonly type: 'fenced' };
 
 /** etcd's defaults are 128 and 1.5 MiB. */
-export interface Limits {
+export interface TxnLimits {
   readonly maxOps: number;
   readonly maxBytes: number;
 }
 
-export const etcdLimits: Limits = { maxOps: 128, maxBytes: 1_400_000 };
+export const etcdTxnLimits: TxnLimits = { maxOps: 128, maxBytes: 1_400_000 };
 
 /**
  * Groups changes, in order, into batches that fit into one transaction. Two changes of the same key
@@ -61,7 +61,7 @@ export const etcdLimits: Limits = { maxOps: 128, maxBytes: 1_400_000 };
  */
 export function batchWrites<T extends ConditionalWrite>(
   changes: readonly T[],
-  limits: Limits,
+  limits: TxnLimits,
 ): T[][] {
   const batches: T[][] = [];
   let batch: T[] = [];
@@ -87,7 +87,7 @@ class TransactionSize {
   #bytes = 0;
   #hasAudit = false;
 
-  takes(change: ConditionalWrite, { maxOps, maxBytes }: Limits): boolean {
+  takes(change: ConditionalWrite, { maxOps, maxBytes }: TxnLimits): boolean {
     if (this.#expected.size === 0 && this.#written.size === 0) return true;
     if ([...change.expect.keys()].some((key) => this.#written.has(key))) return false;
     const fresh = change.ops.filter((op) => !this.#shares(op));
@@ -128,7 +128,7 @@ function auditSize({ audit }: ConditionalWrite): number {
   return audit === undefined ? 0 : Buffer.byteLength(encodeAudit(audit));
 }
 
-export interface WriteOptions {
+interface WriteOptions {
   readonly store: Store;
   /** Key of the audit record. */
   readonly auditKey: string;
@@ -151,8 +151,8 @@ export async function writeChanges(options: WriteOptions): Promise<readonly Writ
   const numbered = options.changes.map((change, index) => ({ index, ...change }));
   const outcomes: WriteOutcome[] = numbered.map(() => ({ type: 'fenced' }));
   let full: StoreFullError | null = null;
-  const maxOps = etcdLimits.maxOps - (options.guard === undefined ? 0 : 1);
-  for (const packed of batchWrites(numbered, { ...etcdLimits, maxOps })) {
+  const maxOps = etcdTxnLimits.maxOps - (options.guard === undefined ? 0 : 1);
+  for (const packed of batchWrites(numbered, { ...etcdTxnLimits, maxOps })) {
     let batch = packed;
     while (batch.length > 0) {
       let attempt: Attempt<(typeof batch)[number]>;
@@ -218,7 +218,7 @@ async function writeBatch<T extends ConditionalWrite>(
     ops.set(auditKey, put(auditKey, encodeAudit(audit)));
   }
   const fences = guard === undefined ? [fence] : [fence, guard];
-  if (Math.max(ops.size, fences.length + expected.size) > etcdLimits.maxOps) {
+  if (Math.max(ops.size, fences.length + expected.size) > etcdTxnLimits.maxOps) {
     throw new InvalidInputError(`one change of ${ops.size} keys is more than etcd writes at once`);
   }
   const kept = new Map(

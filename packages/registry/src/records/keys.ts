@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
 import { keysUnder } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
-import type { KeyParts, Kind } from './kind.ts';
+import type { KeyParts, RecordKind } from './kind.ts';
 import { kinds } from './kinds.ts';
 import type { KindName, Kinds } from './kinds.ts';
 
@@ -29,10 +29,12 @@ export interface Keys extends KindKeys {
   credentialValue(name: string): string;
 }
 
-export type PathOf<K extends KindName> = { readonly type: K } & KeyParts<Kinds[K]['names'][number]>;
-export type KeyPath = { [K in KindName]: PathOf<K> }[KindName] | { readonly type: 'unknown' };
+export type KeyPathOf<K extends KindName> = { readonly type: K } & KeyParts<
+  Kinds[K]['names'][number]
+>;
+export type KeyPath = { [K in KindName]: KeyPathOf<K> }[KindName] | { readonly type: 'unknown' };
 
-const entries: readonly (readonly [string, Kind])[] = Object.entries(kinds);
+const entries: readonly (readonly [string, RecordKind])[] = Object.entries(kinds);
 const byHead = new Map(entries.map(([type, { head, names }]) => [head, { type, names }]));
 const unknown = { type: 'unknown' } as const;
 

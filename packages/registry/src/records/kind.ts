@@ -21,7 +21,7 @@ interface Uses {
 }
 
 /** An entry of the table in kinds.ts. */
-export interface Kind<
+export interface RecordKind<
   Names extends readonly string[] = readonly string[],
   T = unknown,
 > extends Uses {
@@ -36,34 +36,34 @@ export interface Kind<
 }
 
 /** Describes a record that exists once, with the key `head`. */
-export function single<T, const U extends Uses>(
+export function singleKind<T, const U extends Uses>(
   head: string,
   parse: (stored: StoredKey) => Parsed<T>,
   uses: U,
-): NoInfer<Kind<[], T> & U> {
+): NoInfer<RecordKind<[], T> & U> {
   return { head, names: [], parse: (_, stored) => parse(stored), ...uses };
 }
 
 /** Describes records with the key `head/<name>`. */
-export function named<Name extends string, T, const U extends Uses>(
+export function namedKind<Name extends string, T, const U extends Uses>(
   [head, name]: readonly [string, Name],
   parse: (name: KeyParts<Name>[Name], stored: StoredKey) => Parsed<T>,
   uses: U,
-): NoInfer<Kind<[Name], T> & U> {
+): NoInfer<RecordKind<[Name], T> & U> {
   return { head, names: [name], outer: name, parse: (at, s) => parse(at[name], s), ...uses };
 }
 
 /** Describes records with the key `head/<first>/<second>`. In memory, a unit always comes first. */
-export function paired<First extends string, Second extends string, T, const U extends Uses>(
+export function pairedKind<First extends string, Second extends string, T, const U extends Uses>(
   [head, first, second]: readonly [string, First, Second],
   parse: (parts: KeyParts<NoInfer<First | Second>>, stored: StoredKey) => Parsed<T>,
   uses: U,
-): NoInfer<Kind<[First, Second], T> & U> {
+): NoInfer<RecordKind<[First, Second], T> & U> {
   const [outer, inner] = second === 'unit' ? [second, first] : [first, second];
   return { head, names: [first, second], outer, inner, parse, ...uses };
 }
 
-export type RecordOf<K extends Kind> = K extends Kind<K['names'], infer T> ? T : never;
+export type RecordOf<K extends RecordKind> = K extends RecordKind<K['names'], infer T> ? T : never;
 
 /** Returns the parsed record, or null if the key does not exist or its value is damaged. */
 export function recordOrNull<T>(parsed: Parsed<T> | undefined): T | null {

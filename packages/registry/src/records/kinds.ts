@@ -5,8 +5,8 @@ import { parseChange } from './change-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
-import { named, paired, single } from './kind.ts';
-import type { Kind } from './kind.ts';
+import { namedKind, pairedKind, singleKind } from './kind.ts';
+import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
 import { parseLimits, parseProject, parseRevision } from './project-codec.ts';
 import { parseMaintenance, parseTurn } from './maintenance-codec.ts';
@@ -34,89 +34,93 @@ const asText = ({ value }: StoredKey): Parsed<string> => ({ type: 'parsed', reco
  * writes each kind.
  */
 export const kinds = {
-  cluster: single('cluster', codec.parseCluster, {}),
-  leader: single('leader', parseLeader, { field: 'leader', hasEvents }),
-  audit: single('audit', parseAudit, { hasEvents }),
-  brake: single('brake', codec.parseBrake, { field: 'brake', hasEvents }),
-  policy: single('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
-  rebalance: single('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
-  moves: single('moves', parseMoves, { field: 'moves' }),
-  lastClaim: single('last-claim', asText, {}),
-  lastCordon: single('last-cordon', asText, {}),
-  unit: named(['unit', 'unit'], codec.parseUnit, { field: 'units', changed: 'units', hasEvents }),
-  file: named(['file', 'hash'], (_, s) => asText(s), { field: 'files', changed: 'files' }),
-  placement: named(['placement', 'unit'], codec.parsePlacement, {
+  cluster: singleKind('cluster', codec.parseCluster, {}),
+  leader: singleKind('leader', parseLeader, { field: 'leader', hasEvents }),
+  audit: singleKind('audit', parseAudit, { hasEvents }),
+  brake: singleKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
+  policy: singleKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
+  rebalance: singleKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
+  moves: singleKind('moves', parseMoves, { field: 'moves' }),
+  lastClaim: singleKind('last-claim', asText, {}),
+  lastCordon: singleKind('last-cordon', asText, {}),
+  unit: namedKind(['unit', 'unit'], codec.parseUnit, {
+    field: 'units',
+    changed: 'units',
+    hasEvents,
+  }),
+  file: namedKind(['file', 'hash'], (_, s) => asText(s), { field: 'files', changed: 'files' }),
+  placement: namedKind(['placement', 'unit'], codec.parsePlacement, {
     field: 'placements',
     changed: 'units',
   }),
-  home: named(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
-  runs: named(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
-  timer: named(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),
-  change: named(['change', 'name'], parseChange, {
+  home: namedKind(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
+  runs: namedKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
+  timer: namedKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),
+  change: namedKind(['change', 'name'], parseChange, {
     field: 'changes',
     changed: 'changes',
     hasEvents,
   }),
-  assignment: paired(['assignment', 'machine', 'unit'], codec.parseAssignment, {
+  assignment: pairedKind(['assignment', 'machine', 'unit'], codec.parseAssignment, {
     field: 'assignments',
     changed: 'assignments',
     hasEvents,
   }),
-  state: paired(['state', 'machine', 'unit'], parseState, {
+  state: pairedKind(['state', 'machine', 'unit'], parseState, {
     field: 'states',
     changed: 'states',
     hasEvents,
   }),
-  address: paired(['address', 'unit', 'machine'], parseAddress, {
+  address: pairedKind(['address', 'unit', 'machine'], parseAddress, {
     field: 'addresses',
     changed: 'addresses',
   }),
-  machine: named(['machine', 'machine'], codec.parseMachine, {
+  machine: namedKind(['machine', 'machine'], codec.parseMachine, {
     field: 'machines',
     changed: 'machines',
     hasEvents,
   }),
-  settings: named(['machine-settings', 'machine'], codec.parseSettings, {
+  settings: namedKind(['machine-settings', 'machine'], codec.parseSettings, {
     field: 'settings',
     changed: 'machines',
     hasEvents,
   }),
-  maintenance: named(['maintenance', 'machine'], parseMaintenance, {
+  maintenance: namedKind(['maintenance', 'machine'], parseMaintenance, {
     field: 'maintenance',
     changed: 'machines',
     hasEvents,
   }),
-  loss: named(['loss', 'machine'], codec.parseLoss, { field: 'losses', hasEvents }),
-  told: named(['told', 'machine'], (_, s) => asText(s), {}),
-  updates: named(['updates', 'group'], parseUpdateGroup, { field: 'updateGroups', hasEvents }),
-  project: named(['project', 'project'], parseProject, { field: 'projects', hasEvents }),
-  limits: named(['limits', 'project'], parseLimits, { field: 'limits' }),
-  revision: paired(['revision', 'project', 'number'], parseRevision, {
+  loss: namedKind(['loss', 'machine'], codec.parseLoss, { field: 'losses', hasEvents }),
+  told: namedKind(['told', 'machine'], (_, s) => asText(s), {}),
+  updates: namedKind(['updates', 'group'], parseUpdateGroup, { field: 'updateGroups', hasEvents }),
+  project: namedKind(['project', 'project'], parseProject, { field: 'projects', hasEvents }),
+  limits: namedKind(['limits', 'project'], parseLimits, { field: 'limits' }),
+  revision: pairedKind(['revision', 'project', 'number'], parseRevision, {
     field: 'projectRevisions',
     hasEvents,
   }),
-  restore: single('restore', parseRestore, { field: 'restore', hasEvents }),
-  release: paired(['release', 'machine', 'unit'], parseRelease, {
+  restore: singleKind('restore', parseRestore, { field: 'restore', hasEvents }),
+  release: pairedKind(['release', 'machine', 'unit'], parseRelease, {
     field: 'releases',
     changed: 'states',
   }),
-  serverTurn: single('roster/turn', parseTurn, { field: 'serverTurn' }),
-  keepers: single('keepers', parseKeepers, { field: 'keepers' }),
-  tree: named(['tree', 'digest'], parseTree, { field: 'trees' }),
-  copy: paired(['copy', 'machine', 'digest'], parseCopy, { field: 'treeCopies' }),
-  route: named(['route', 'host'], parseRouteHost, { field: 'routes' }),
-  acme: single('acme', parseAcmeAccount, { field: 'acme' }),
-  notify: single('notify', parseNotify, { field: 'notify' }),
-  notified: single('notified', parseNotified, { field: 'notified' }),
-  proxy: named(['proxy', 'machine'], parseProxyReport, { field: 'proxies' }),
-  proxied: paired(['proxied', 'entry', 'machine'], (_, s) => parseProxiedPorts(s), {}),
-  holder: named(['certificate', 'name'], (_, s) => parseHolder(s), { hasEvents }),
-  credential: named(['credential', 'name'], parseCredential, {
+  serverTurn: singleKind('roster/turn', parseTurn, { field: 'serverTurn' }),
+  keepers: singleKind('keepers', parseKeepers, { field: 'keepers' }),
+  tree: namedKind(['tree', 'digest'], parseTree, { field: 'trees' }),
+  copy: pairedKind(['copy', 'machine', 'digest'], parseCopy, { field: 'treeCopies' }),
+  route: namedKind(['route', 'host'], parseRouteHost, { field: 'routes' }),
+  acme: singleKind('acme', parseAcmeAccount, { field: 'acme' }),
+  notify: singleKind('notify', parseNotify, { field: 'notify' }),
+  notified: singleKind('notified', parseNotified, { field: 'notified' }),
+  proxy: namedKind(['proxy', 'machine'], parseProxyReport, { field: 'proxies' }),
+  proxied: pairedKind(['proxied', 'entry', 'machine'], (_, s) => parseProxiedPorts(s), {}),
+  holder: namedKind(['certificate', 'name'], (_, s) => parseHolder(s), { hasEvents }),
+  credential: namedKind(['credential', 'name'], parseCredential, {
     field: 'credentials',
     changed: 'credentials',
     hasEvents,
   }),
-} satisfies Record<string, Kind> &
+} satisfies Record<string, RecordKind> &
   Record<Exclude<RecordChange['type'], 'corrupt'>, { hasEvents: true }>;
 
 export type Kinds = typeof kinds;

@@ -3,21 +3,21 @@ import type { Project, RevisionSwitch, RolloutStep } from '@muster/core';
 import type { LimitsWrite } from '@muster/core/confinement';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
-import { etcdLimits, recordWrite } from './conditional-writes.ts';
+import { etcdTxnLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { homeOperation } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
 import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
-import { unitChange } from './unit-writes.ts';
+import { unitRecordWrite } from './unit-writes.ts';
 
 /** The key of a file is the hash of its text, so that there is nothing to compare. */
-export function fileChanges(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
+export function unitFileWrites(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
   return [...files].map(([hash, text]) => {
     return { expect: new Map(), ops: [put(keys.file(hash), text)], nonce: null };
   });
 }
 
-export function switchChange(
+export function revisionSwitchWrite(
   keys: Keys,
   { project, revision, expired, limitsRevision = 0 }: RevisionSwitch,
 ): ConditionalWrite {
@@ -26,12 +26,12 @@ export function switchChange(
   const whole = encodeRevision(revision, nonce);
   // A project that only just fits is rolled out without the machines of its plan.
   const value =
-    Buffer.byteLength(whole) <= etcdLimits.maxBytes
+    Buffer.byteLength(whole) <= etcdTxnLimits.maxBytes
       ? whole
       : encodeRevision({ ...revision, planned: new Map() }, nonce);
-  if (Buffer.byteLength(value) > etcdLimits.maxBytes) {
+  if (Buffer.byteLength(value) > etcdTxnLimits.maxBytes) {
     throw new InvalidInputError(
-      `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdLimits.maxBytes} bytes that etcd writes at once: split the project`,
+      `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdTxnLimits.maxBytes} bytes that etcd writes at once: split the project`,
     );
   }
   const key = keys.revision(project.name, revision.number);
@@ -51,7 +51,7 @@ export function switchChange(
   };
 }
 
-export function limitsChange(
+export function projectLimitsWrite(
   keys: Keys,
   { project, limits, expect }: LimitsWrite,
 ): ConditionalWrite {
@@ -69,14 +69,14 @@ export function limitsChange(
 }
 
 /** Each write compares the project, so that none follows the switch to another revision. */
-export function rolloutChanges(keys: Keys, step: RolloutStep): ConditionalWrite[] {
+export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[] {
   const { project } = step;
   const key = keys.project(project.name);
   const expect = new Map([unchanged(keys, project)]);
   switch (step.type) {
     case 'units':
       return step.writes.map((write) => {
-        const change = unitChange(keys, write);
+        const change = unitRecordWrite(keys, write);
         // The revision keeps the files stored.
         const ops = change.ops.filter((op) => op.key === keys.unit(write.name));
         return { ...change, ops, expect: new Map([...change.expect, ...expect]) };

@@ -6,7 +6,7 @@ import { encodeChange } from './change-codec.ts';
 import * as codec from './codec.ts';
 import { encodeAddress, encodeCredential, homeOperation } from './discovery-codec.ts';
 import { keysOf } from './keys.ts';
-import type { Kind, RecordOf } from './kind.ts';
+import type { RecordKind, RecordOf } from './kind.ts';
 import { kinds } from './kinds.ts';
 import type { KindName, Kinds } from './kinds.ts';
 import { encodeLeader } from './leader-codec.ts';
@@ -99,7 +99,7 @@ test('each kind of record has a sample', () => {
 test.each(samples)('$key parses, and encodes to the same bytes', ({ key, value }) => {
   const path = keys.path(key);
   if (path.type === 'unknown') throw new Error('no kind has this key');
-  const kind: Kind = kinds[path.type];
+  const kind: RecordKind = kinds[path.type];
   const parsed = kind.parse(path, { key, value, createRevision: 3, modRevision: 9, lease: null });
   if (parsed.type === 'malformed') throw new Error(parsed.problem);
   expect(encoders[path.type](parsed.record as never, 'n')).toBe(value);

@@ -8,7 +8,7 @@ import { homeOperation } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
 
 /** Writes a unit together with its file, or destroys it. */
-export function unitChange(
+export function unitRecordWrite(
   keys: Keys,
   { name, expect, set, destroyedBy }: UnitWrite,
 ): ConditionalWrite {
@@ -21,12 +21,12 @@ export function unitChange(
 }
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */
-export function lossChange(keys: Keys, { loss, expect }: LossWrite): ConditionalWrite {
+export function machineLossWrite(keys: Keys, { loss, expect }: LossWrite): ConditionalWrite {
   const write = recordWrite(keys.loss(loss.machine), expect, loss, encodeLoss);
   return { ...write, expect: new Map([[keys.machine(loss.machine), 0], ...write.expect]) };
 }
 
-export function homesChange(keys: Keys, homes: readonly HomeWrite[]): ConditionalWrite {
+export function homesWrite(keys: Keys, homes: readonly HomeWrite[]): ConditionalWrite {
   const nonce = newNonce();
   const expected = new Map<string, number>();
   for (const { unit, expect, placementRevision } of homes) {

@@ -128,7 +128,7 @@ export class ConnectivityTracker implements StoreConnectivity {
       this.answered();
       return value;
     } catch (error) {
-      if (isAnswer(error)) this.answered();
+      if (isErrorResponse(error)) this.answered();
       else this.failed(error);
       throw error;
     }
@@ -183,7 +183,7 @@ export class ConnectivityTracker implements StoreConnectivity {
 }
 
 /** Whether an error is an answer of the store, such as a refusal, and not a missing answer. */
-export function isAnswer(error: unknown): boolean {
+export function isErrorResponse(error: unknown): boolean {
   if (error instanceof LeaseGoneError || error instanceof CompactedError) return true;
   if (error instanceof StoreFullError) return true;
   return error instanceof AnswerTooLargeError || !(error instanceof StoreUnavailableError);
@@ -221,7 +221,7 @@ function recordingWatch(
     events: (range, events, revision) => listener.events(range, events, revision),
     failed: (error) => {
       if (isOpen && error instanceof NoAnswerError) contact.disturbed();
-      else if (!isAnswer(error)) contact.failed(error);
+      else if (!isErrorResponse(error)) contact.failed(error);
       listener.failed(error);
     },
   });

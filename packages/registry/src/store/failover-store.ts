@@ -1,6 +1,6 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Revision, Unsubscribe } from '@muster/core';
-import { MemberChoice, silenceMs } from './member-choice.ts';
+import { MemberChoice, memberSilenceMs } from './member-choice.ts';
 import type { Member, MemberChoiceOptions } from './member-choice.ts';
 import { NoAnswerError } from './store.ts';
 import type {
@@ -183,8 +183,11 @@ export class FailoverStore<M extends Member> implements Store {
     const clock = this.#clock;
     const over = new AbortController();
     const observe = async (): Promise<void> => {
-      do await clock.sleep(silenceMs, over.signal);
-      while (!over.signal.aborted && clock.monotonic() - this.#lastAnswer(member) < silenceMs);
+      do await clock.sleep(memberSilenceMs, over.signal);
+      while (
+        !over.signal.aborted &&
+        clock.monotonic() - this.#lastAnswer(member) < memberSilenceMs
+      );
       if (!over.signal.aborted) this.choice.doubt(member);
     };
     void observe();

@@ -8,14 +8,14 @@ export interface Member extends Store {
   readonly endpoint: string;
 }
 
-export interface Members<M extends Member> {
+export interface MemberConnections<M extends Member> {
   /** Not empty. Without `own`, the first one is used first. */
   readonly all: readonly M[];
   /** The one among them that runs on this machine. */
   readonly own?: M | undefined;
 }
 
-export interface MemberChoiceOptions<M extends Member> extends Members<M> {
+export interface MemberChoiceOptions<M extends Member> extends MemberConnections<M> {
   readonly clock: Clock;
   readonly log?: Log | undefined;
   /** Any key that this client may read. */
@@ -36,7 +36,7 @@ const graceMs = 250;
  */
 const slow = { graceMs: 2000, forMs: 60_000 };
 /** A member that has a call and answers nothing for this long is in doubt. */
-export const silenceMs = 500;
+export const memberSilenceMs = 500;
 /**
  * If no member answers for this long, etcd is down. Its election takes up to 2 s, and as long again
  * after a split vote.
@@ -54,7 +54,7 @@ const returnEveryMs = 5000;
 export class MemberChoice<M extends Member> {
   readonly #options: MemberChoiceOptions<M>;
   readonly #onLeave = new Set<(isLost: boolean) => void>();
-  #members: Members<M>;
+  #members: MemberConnections<M>;
   #current: M;
   #search: Search | null = null;
   /** Aborts when `#current` is replaced. */
@@ -118,7 +118,7 @@ export class MemberChoice<M extends Member> {
   }
 
   /** Continues with other connections, if possible to the same endpoint. */
-  replace(members: Members<M>): void {
+  replace(members: MemberConnections<M>): void {
     this.#members = members;
     const same = members.all.find(({ endpoint }) => endpoint === this.#current.endpoint);
     this.#change(same ?? firstOf(members), { isLost: false });
@@ -180,7 +180,7 @@ export class MemberChoice<M extends Member> {
     const { clock, log } = this.#options;
     const answersAtOnce = async (): Promise<boolean> => {
       const askedAt = clock.monotonic();
-      return (await this.#isWell(own)) && clock.monotonic() - askedAt < silenceMs;
+      return (await this.#isWell(own)) && clock.monotonic() - askedAt < memberSilenceMs;
     };
     do await clock.sleep(returnEveryMs, signal);
     while (!signal.aborted && !(await answersAtOnce()));
@@ -207,7 +207,7 @@ export class MemberChoice<M extends Member> {
   }
 }
 
-function firstOf<M extends Member>({ all, own }: Members<M>): M {
+function firstOf<M extends Member>({ all, own }: MemberConnections<M>): M {
   const first = own ?? all[0];
   if (first === undefined) throw new Error('etcd needs at least one endpoint');
   return first;

@@ -1,5 +1,5 @@
 import type { CallObserver } from '@muster/core';
-import { isAnswer } from './connectivity.ts';
+import { isErrorResponse } from './connectivity.ts';
 import type { Store, Txn, Watch, WatchListener, WatchRange } from './store.ts';
 
 /** Receives events about the connection to the store, for metrics. Its methods must not throw. */
@@ -33,7 +33,7 @@ export function withObserver(observer: RegistryObserver, store: Store): Store {
       ended('ok');
       return value;
     } catch (error) {
-      ended(isAnswer(error) ? 'refused' : 'unanswered');
+      ended(isErrorResponse(error) ? 'refused' : 'unanswered');
       throw error;
     }
   };

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import { maxAttempts } from './renewal-times.ts';
+import { maxRenewalAttempts } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
 import type { Renewal, Store } from './store.ts';
 
@@ -29,14 +29,16 @@ export function withRenewalRetries(
     const beganAt = clock.monotonic();
     unansweredSince ??= beganAt;
     const isLongSilent = beganAt - unansweredSince >= longSilenceMs;
-    const patienceMs = isLongSilent ? deadlineMs : Math.min(deadlineMs / 2, 3 * Math.min(...trips));
+    const attemptTimeoutMs = isLongSilent
+      ? deadlineMs
+      : Math.min(deadlineMs / 2, 3 * Math.min(...trips));
     const sent: Promise<Renewal>[] = [];
     let dueAt = beganAt;
     let isAnswered = false;
     const send = async (attempt: number): Promise<Renewal> => {
       const sentAt = clock.monotonic();
       const sentAfterMs = sentAt - beganAt;
-      dueAt = sentAt + patienceMs;
+      dueAt = sentAt + attemptTimeoutMs;
       try {
         const renewal = await store.renewLease(lease, deadlineMs - sentAfterMs, attempt);
         if (!isAnswered) trips = [...trips.slice(1), clock.monotonic() - sentAt];
@@ -48,9 +50,9 @@ export function withRenewalRetries(
         dueAt = beganAt;
       }
     };
-    for (let i = 0; i < maxAttempts && clock.monotonic() - beganAt < deadlineMs; i += 1) {
+    for (let i = 0; i < maxRenewalAttempts && clock.monotonic() - beganAt < deadlineMs; i += 1) {
       if (isUrgent(lease) || clock.monotonic() >= dueAt) sent.push(send(sent.length));
-      const answer = await firstAnswer(clock, deadlineMs / maxAttempts, sent, closing);
+      const answer = await firstAnswer(clock, deadlineMs / maxRenewalAttempts, sent, closing);
       if (answer !== null) return answer;
       if (closing.aborted) break;
     }

@@ -1,5 +1,5 @@
 /** How often at most a renewal is sent before its deadline, at equal intervals, while no answer comes. */
-export const maxAttempts = 5;
+export const maxRenewalAttempts = 5;
 
 const maxEveryMs = 2000;
 const minDeadlineMs = 500;

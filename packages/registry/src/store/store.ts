@@ -153,10 +153,10 @@ export interface TxnResult {
    */
   readonly revision: Revision;
   /** One page for each get of the branch that ran, in the same order. */
-  readonly gets: readonly Page[];
+  readonly gets: readonly RangePage[];
 }
 
-export interface Page {
+export interface RangePage {
   readonly keys: readonly StoredKey[];
   readonly more: boolean;
   /** The number of keys in the range, regardless of the limit. */
@@ -264,7 +264,7 @@ export function remove(key: string): Delete {
 }
 
 /** Splits a list, because etcd limits the operations of a transaction. */
-export function inParts<T>(items: readonly T[], size: number): T[][] {
+export function inChunks<T>(items: readonly T[], size: number): T[][] {
   const length = Math.ceil(items.length / size);
   return Array.from({ length }, (_, i) => items.slice(i * size, (i + 1) * size));
 }
@@ -278,7 +278,7 @@ export function keyOf(event: KeyEvent): string {
 }
 
 /** Returns the revision of the transaction that the event belongs to. */
-export function revisionAt(event: KeyEvent): Revision {
+export function eventRevision(event: KeyEvent): Revision {
   return event.type === 'put' ? event.stored.modRevision : event.modRevision;
 }
 

@@ -1,6 +1,6 @@
 import type { ChangedRecords } from '@muster/core';
 import type { KeyPath } from '../records/keys.ts';
-import type { KeyParts, Kind } from '../records/kind.ts';
+import type { KeyParts, RecordKind } from '../records/kind.ts';
 import { kinds } from '../records/kinds.ts';
 
 /**
@@ -24,7 +24,7 @@ export class ChangedKeys {
 
   add(path: KeyPath): void {
     if (this.#changed.isAll || path.type === 'unknown') return;
-    const { changed, outer, inner }: Kind = kinds[path.type];
+    const { changed, outer, inner }: RecordKind = kinds[path.type];
     if (changed === undefined || outer === undefined) return;
     const parts: KeyParts = path;
     const names = this.#changed[changed];

@@ -1,10 +1,10 @@
 import type { ClusterSnapshot, CorruptRecord, Revision } from '@muster/core';
 import type { KeyPath, Keys } from '../records/keys.ts';
-import type { KeyParts, Kind, RecordOf } from '../records/kind.ts';
+import type { KeyParts, RecordKind, RecordOf } from '../records/kind.ts';
 import { kinds } from '../records/kinds.ts';
 import type { KindName, Kinds } from '../records/kinds.ts';
 import type { StoredKey } from '../store/store.ts';
-import type { Change } from './diff.ts';
+import type { KeyChange } from './diff.ts';
 
 const maxFormerMachines = 10_000;
 
@@ -59,7 +59,10 @@ export class ClusterModel {
   }
 
   /** @returns the records that have become corrupt */
-  apply(changes: readonly Change[], onChange?: (path: KeyPath) => void): readonly CorruptRecord[] {
+  apply(
+    changes: readonly KeyChange[],
+    onChange?: (path: KeyPath) => void,
+  ): readonly CorruptRecord[] {
     const corrupt: CorruptRecord[] = [];
     let hadProblem = false;
     for (const { key, stored } of changes) {
@@ -85,7 +88,7 @@ export class ClusterModel {
     if (path.type === 'lastCordon') this.#lastCordon = stored?.modRevision ?? 0;
     if (path.type === 'machine' && stored === null) this.#keepHostname(path.machine);
     if (path.type === 'file') put(this.#fileRevisions, path.hash, stored?.modRevision ?? null);
-    const kind: Kind = kinds[path.type];
+    const kind: RecordKind = kinds[path.type];
     if (kind.field === undefined) return null;
     const parsed = stored && kind.parse(path, stored);
     const record = parsed?.type === 'parsed' ? parsed.record : null;
@@ -117,7 +120,7 @@ function remember<T>(byMachine: Map<string, T>, id: string, value: T): void {
 }
 
 function noRecords(): Records {
-  const fields = Object.values<Kind>(kinds).flatMap(({ field, outer }) =>
+  const fields = Object.values<RecordKind>(kinds).flatMap(({ field, outer }) =>
     field === undefined ? [] : [[field, outer === undefined ? null : new Map()]],
   );
   return Object.fromEntries(fields) as Records;
@@ -127,7 +130,7 @@ function noRecords(): Records {
 function putRecord(
   records: Record<string, unknown>,
   field: string,
-  { outer, inner }: Kind,
+  { outer, inner }: RecordKind,
   parts: KeyParts,
   record: unknown,
 ): void {

@@ -1,4 +1,4 @@
-import { SharedView } from './cluster-view.ts';
+import { SharedClusterView } from './cluster-view.ts';
 import { ConnectivityTracker } from '../store/connectivity.ts';
 import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
@@ -35,7 +35,7 @@ test('a snapshot is the same object until a record has changed, even at the same
     log,
     newId: () => 'an-id',
   });
-  const shared = new SharedView({
+  const shared = new SharedClusterView({
     store,
     identity,
     keys,

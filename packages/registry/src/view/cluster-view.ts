@@ -7,7 +7,7 @@ import type { KeyPath } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import type { StoreContext } from './store-context.ts';
 
-export interface SharedViewOptions extends StoreContext {
+interface SharedViewOptions extends StoreContext {
   readonly contact: Pick<ConnectivityTracker, 'onRevision' | 'unbrokenSince' | 'answeredAt'>;
   /** Called after all keys were read again. */
   readonly onRead?: () => void;
@@ -35,7 +35,7 @@ interface CachedCluster {
  * Keeps one copy of the whole cluster for all its users in this process. The copy is dropped after
  * a minute without listeners and reads, and read again when it is needed.
  */
-export class SharedView {
+export class SharedClusterView {
   readonly #options: SharedViewOptions;
   readonly #changed = new Listeners();
   /** One for each open view whose owner calls `changed`. */

@@ -2,23 +2,23 @@ import type { Revision } from '@muster/core';
 import type { KeyEvent, StoredKey } from '../store/store.ts';
 
 /** `stored: null` says that the key was removed. */
-export interface Change {
+export interface KeyChange {
   readonly key: string;
   readonly stored: StoredKey | null;
 }
 
-export type Revisions = Pick<StoredKey, 'createRevision' | 'modRevision'>;
+export type KeyRevisions = Pick<StoredKey, 'createRevision' | 'modRevision'>;
 
 /**
  * Returns the changes that turn `before` into `after`. A key that has the same revisions in
  * `trusted` is unchanged and left out.
  */
-export function difference(
-  trusted: ReadonlyMap<string, Revisions>,
-  before: ReadonlyMap<string, Revisions>,
+export function diffKeys(
+  trusted: ReadonlyMap<string, KeyRevisions>,
+  before: ReadonlyMap<string, KeyRevisions>,
   after: ReadonlyMap<string, StoredKey>,
-): Change[] {
-  const changes: Change[] = [];
+): KeyChange[] {
+  const changes: KeyChange[] = [];
   for (const key of before.keys()) if (!after.has(key)) changes.push({ key, stored: null });
   for (const [key, stored] of after) {
     const known = trusted.get(key);
@@ -32,15 +32,15 @@ export function difference(
  * Returns the changes that events make to the known entries. Events that an earlier read has
  * already shown are left out.
  */
-export function changesIn(
+export function changesFromEvents(
   events: readonly KeyEvent[],
-  entries: ReadonlyMap<string, Revisions>,
-): Change[] {
+  entries: ReadonlyMap<string, KeyRevisions>,
+): KeyChange[] {
   // A watch that catches up delivers many revisions at once. A key may be created and removed among
   // them.
   const seen = new Map<string, Revision>();
   const known = (key: string): Revision => seen.get(key) ?? entries.get(key)?.modRevision ?? 0;
-  return events.flatMap((event): Change[] => {
+  return events.flatMap((event): KeyChange[] => {
     if (event.type === 'delete') {
       const { key } = event;
       const isThere = known(key) > 0;

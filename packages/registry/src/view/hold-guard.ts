@@ -9,7 +9,7 @@ import type { StoreContext } from './store-context.ts';
  * Keeps writes from changing units during the hold after a restore. A hold begins only with a new
  * record `restore`, so a write that compares the last record without a hold needs no read.
  */
-export class HoldGuard {
+export class RestoreHoldGuard {
   readonly #context: StoreContext;
   /** The mod revision of `restore` when it last had no hold. null: it has to be read. */
   #revision: Revision | null = null;

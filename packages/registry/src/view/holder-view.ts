@@ -3,7 +3,7 @@ import type { Holder, HolderView, Unsubscribe } from '@muster/core';
 import { parseHolder } from '../records/access-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { oneKey } from '../store/store.ts';
-import type { Change } from './diff.ts';
+import type { KeyChange } from './diff.ts';
 import { Informer } from './informer.ts';
 import type { InformerOptions } from './informer.ts';
 
@@ -56,7 +56,7 @@ export class StoreHolderView implements HolderView {
     return this.#informer.close();
   }
 
-  #apply({ key, stored }: Change): void {
+  #apply({ key, stored }: KeyChange): void {
     const { keys, log } = this.#options;
     const path = keys.path(key);
     if (path.type !== 'holder') return;

@@ -6,7 +6,7 @@ import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
 import { Informer } from './informer.ts';
-import type { Change } from './diff.ts';
+import type { KeyChange } from './diff.ts';
 import { get } from '../store/store.ts';
 import type { Put, Store } from '../store/store.ts';
 import { startEtcd } from '../testing/etcd.ts';
@@ -44,7 +44,7 @@ afterEach(async () => {
 interface Watched {
   readonly informer: Informer;
   /** All changes that were applied, in order. */
-  readonly changes: Change[];
+  readonly changes: KeyChange[];
   readonly content: Map<string, string>;
   readonly log: { readonly lines: string[] };
   /** How often all keys were read. */
@@ -84,7 +84,7 @@ function watchAll(bare: Store): Watched {
     log,
     newId: () => 'test',
   });
-  const changes: Change[] = [];
+  const changes: KeyChange[] = [];
   const content = new Map<string, string>();
   const informer = new Informer({
     store,

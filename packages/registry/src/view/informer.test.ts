@@ -106,7 +106,7 @@ test('the check of a silent range is postponed by an event in another, and by a 
   const informer = informerOf(store, {
     ranges: [oneKey(keys.cluster), oneKey(keys.unit('a.service'))],
     apply: () => undefined,
-    givesWay: true,
+    backsOffWhenBusy: true,
     clock: { ...clock, monotonic: () => now },
     contact: {
       onRevision: (listener) => {

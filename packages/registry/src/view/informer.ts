@@ -2,20 +2,26 @@ import { isDeepStrictEqual } from 'node:util';
 import { backoffMs, Listeners, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
-import { changesIn, difference } from './diff.ts';
-import type { Change, Revisions } from './diff.ts';
+import { changesFromEvents, diffKeys } from './diff.ts';
+import type { KeyChange, KeyRevisions } from './diff.ts';
 import { readAllPages } from './read-pages.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import {
   AnswerTooLargeError,
   CompactedError,
+  eventRevision,
   get,
   NoAnswerError,
-  revisionAt,
 } from '../store/store.ts';
-import type { KeyEvent, KeyRange, Page, Store } from '../store/store.ts';
-import { getNewest, isCopyOf, isSilent, nextCheckAt, updateLag } from './watch-lag.ts';
+import type { KeyEvent, KeyRange, RangePage, Store } from '../store/store.ts';
+import {
+  getNewestKey,
+  isWatchStalled,
+  matchesCachedRange,
+  nextLagCheckAt,
+  updateWatchLag,
+} from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 
 export interface InformerOptions {
@@ -32,9 +38,9 @@ export interface InformerOptions {
    * Called with changes before any listener. The changes of one transaction in a range come
    * together. It must not throw.
    */
-  readonly apply: (changes: readonly Change[]) => void;
-  /** Every machine has such an informer, so its checks give way to a busy etcd: see `nextCheckAt`. */
-  readonly givesWay?: boolean;
+  readonly apply: (changes: readonly KeyChange[]) => void;
+  /** Every machine has such an informer, so its checks give way to a busy etcd: see `nextLagCheckAt`. */
+  readonly backsOffWhenBusy?: boolean;
   /** Called after all ranges were read again. */
   readonly onRead?: () => void;
 }
@@ -60,13 +66,13 @@ const maxDelayMs = 1000;
  * Keeps a copy of some key ranges, like a Kubernetes informer: it lists all keys at one revision
  * and watches from the next one. After an error the watch resumes after the last event. It lists
  * again after a compaction, if the watch cannot be resumed, and every 5 minutes, because etcd
- * servers have lost watch events. If the revision grows while a range is silent (`isSilent`), it
+ * servers have lost watch events. If the revision grows while a range is silent (`isWatchStalled`), it
  * compares the newest key of each range and lists again if they differ. During an outage the copy
  * stays as it is.
  */
 export class Informer {
   readonly #options: InformerOptions;
-  readonly #entries = new Map<string, Revisions>();
+  readonly #entries = new Map<string, KeyRevisions>();
   readonly #changed = new Listeners();
   readonly #closing = new AbortController();
   /** For each range, the first revision that is not delivered yet. Empty before the first read. */
@@ -117,7 +123,7 @@ export class Informer {
     const { store, ranges } = this.#options;
     const index = ranges.findIndex((each) => isDeepStrictEqual(each, range));
     if ((this.#next[index] ?? Infinity) <= revision) {
-      const answer = await store.txn({ success: [getNewest(range)] });
+      const answer = await store.txn({ success: [getNewestKey(range)] });
       this.#isCurrent(index, answer.gets[0], answer.revision);
     }
     return (this.#next[index] ?? 0) > revision;
@@ -242,8 +248,8 @@ export class Informer {
     // The `cluster` key was created after this read, by the check of the store's identity.
     if (!fresh.has(clusterKey)) return this.#read();
     // If etcd was replaced by another store, equal revisions do not mean equal records.
-    const trusted = this.#wasUntrusted ? new Map<string, Revisions>() : this.#entries;
-    const changes = difference(trusted, this.#entries, fresh);
+    const trusted = this.#wasUntrusted ? new Map<string, KeyRevisions>() : this.#entries;
+    const changes = diffKeys(trusted, this.#entries, fresh);
     this.#wasUntrusted = false;
     this.#shortLived = 0;
     this.#next = ranges.map(() => first.revision + 1);
@@ -313,8 +319,8 @@ export class Informer {
       this.#next[batch.range] = Math.max(next, batch.revision + 1);
       this.#deliveredAt = clock.monotonic();
       identity.seen(batch.revision);
-      const fresh = batch.events.filter((event) => revisionAt(event) >= next);
-      this.#applyChanges(changesIn(fresh, this.#entries), batch.revision);
+      const fresh = batch.events.filter((event) => eventRevision(event) >= next);
+      this.#applyChanges(changesFromEvents(fresh, this.#entries), batch.revision);
     };
     const drain = async (): Promise<void> => {
       if (isBusy) return;
@@ -332,15 +338,16 @@ export class Informer {
 
   /** Checks whether the watch lags behind the revision that the store has just reported. */
   #onStoreRevision(revision: Revision): void {
-    const { clock, givesWay = false } = this.#options;
+    const { clock, backsOffWhenBusy = false } = this.#options;
     const now = clock.monotonic();
     if (this.#next.length === 0 || this.#noCheckUntil === Infinity) return;
-    this.#lag = updateLag(this.#lag, { revision, completeTo: this.completeTo, now });
-    if (now < this.#noCheckUntil || !isSilent(this.#lag, now, this.#deliveredAt)) return;
+    this.#lag = updateWatchLag(this.#lag, { revision, completeTo: this.completeTo, now });
+    if (now < this.#noCheckUntil || !isWatchStalled(this.#lag, now, this.#deliveredAt)) return;
     this.#lag = null;
     this.#noCheckUntil = Infinity;
     void this.#checkForMissed().then((isCurrent) => {
-      this.#noCheckUntil = isCurrent && givesWay ? nextCheckAt(now, clock.monotonic()) : now;
+      this.#noCheckUntil =
+        isCurrent && backsOffWhenBusy ? nextLagCheckAt(now, clock.monotonic()) : now;
     });
   }
 
@@ -348,13 +355,13 @@ export class Informer {
   async #checkForMissed(): Promise<boolean> {
     const { store, ranges, clock, log } = this.#options;
     try {
-      const { gets, revision } = await store.txn({ success: ranges.map(getNewest) });
+      const { gets, revision } = await store.txn({ success: ranges.map(getNewestKey) });
       const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
       if (late.length === 0) return true;
       const before = [...this.#next];
       await clock.sleep(maxDelayMs, this.#closing.signal);
-      const isSilent = late.some((i) => this.#next[i] === before[i]);
-      if (this.#closing.signal.aborted || !isSilent) return false;
+      const isWatchStalled = late.some((i) => this.#next[i] === before[i]);
+      if (this.#closing.signal.aborted || !isWatchStalled) return false;
       log.warn({ revision }, 'a watch of etcd has missed changes: everything is read again');
       this.resync();
     } catch (error) {
@@ -364,16 +371,16 @@ export class Informer {
   }
 
   /** Whether the copy of a range is current. If so, it is marked as complete up to `revision`. */
-  #isCurrent(index: number, page: Page | undefined, revision: Revision): boolean {
+  #isCurrent(index: number, page: RangePage | undefined, revision: Revision): boolean {
     const range = this.#options.ranges[index];
     const next = this.#next[index] ?? 0;
     if (range === undefined || page === undefined || next > revision) return true;
-    if (!isCopyOf(page, range, this.#entries)) return false;
+    if (!matchesCachedRange(page, range, this.#entries)) return false;
     this.#next[index] = revision + 1;
     return true;
   }
 
-  #applyChanges(changes: readonly Change[], revision: Revision): void {
+  #applyChanges(changes: readonly KeyChange[], revision: Revision): void {
     const { apply, identity, clusterKey } = this.#options;
     for (const { key, stored } of changes) {
       if (stored === null) this.#entries.delete(key);

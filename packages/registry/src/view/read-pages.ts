@@ -1,13 +1,13 @@
 import type { Revision } from '@muster/core';
 import { get } from '../store/store.ts';
-import type { KeyRange, Page, Store, StoredKey } from '../store/store.ts';
+import type { KeyRange, RangePage, Store, StoredKey } from '../store/store.ts';
 
 /** Reads the keys of a range that follow a page, at the same revision. undefined: there are none. */
 async function nextPage(
   store: Store,
-  page: Page,
+  page: RangePage,
   { range, revision, limit }: { range: KeyRange; revision: Revision; limit: number },
-): Promise<Page | undefined> {
+): Promise<RangePage | undefined> {
   const last = page.keys.at(-1);
   if (!page.more || last === undefined) return undefined;
   const rest = { key: `${last.key}\0`, end: range.end };
@@ -18,7 +18,7 @@ async function nextPage(
 /** Reads the rest of each range. @param firstPages - one for each range, read at `revision` */
 export async function readAllPages(
   store: Store,
-  firstPages: readonly Page[],
+  firstPages: readonly RangePage[],
   { ranges, revision, limit }: { ranges: readonly KeyRange[]; revision: Revision; limit: number },
 ): Promise<ReadonlyMap<string, StoredKey>> {
   const keys = new Map<string, StoredKey>();

@@ -1,7 +1,7 @@
 import type { Clock, Log } from '@muster/core';
 import { StoreUnavailableError } from '@muster/core';
 import type { Keys } from '../records/keys.ts';
-import type { KeyRange, Page, Store } from '../store/store.ts';
+import type { KeyRange, RangePage, Store } from '../store/store.ts';
 import { get } from '../store/store.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 
@@ -19,7 +19,7 @@ export async function readFenced(
   { store, identity }: StoreContext,
   ranges: readonly KeyRange[],
   limit = 0,
-): Promise<readonly Page[]> {
+): Promise<readonly RangePage[]> {
   await identity.ensure();
   const success = ranges.map((range) => get(range, { limit }));
   const { succeeded, gets } = await store.txn({ compare: [identity.fence()], success });

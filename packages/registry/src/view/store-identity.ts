@@ -1,10 +1,10 @@
 import { Listeners, Mutex, StoreUntrustedError } from '@muster/core';
 import type {
   Clock,
-  StoreIdentityRecord,
-  StoreIdentityStore,
   Log,
   Revision,
+  StoreIdentityRecord,
+  StoreIdentityStore,
   StoreLogRecord,
   Unsubscribe,
 } from '@muster/core';
@@ -15,7 +15,7 @@ import type { Keys } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Compare, Get, LogPosition, Store, StoredKey, TxnResult } from '../store/store.ts';
-import { floorOf, logProblem, updateLog } from './store-log.ts';
+import { raftLogFloorOf, raftLogProblem, updateRaftLogRecord } from './store-log.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 /**
@@ -272,13 +272,13 @@ export class StoreIdentityCheck {
     const known = this.#known;
     // The log of a restored store begins anew, and the record of the restore has identified it.
     const isNew = known === null || (known.restore !== undefined && known.log === null);
-    const floor = isNew ? null : floorOf(known);
+    const floor = isNew ? null : raftLogFloorOf(known);
     // An older musterd may have saved no log. Then only the record of a restore reveals it.
     const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
     const position = await store.logPosition(keys.cluster);
     if (position.atMost === undefined) this.#warnOfLog();
     if (floor === null) return { position, problem: null };
-    const problem = isMissed ? 'it was restored from a backup' : logProblem(floor, position);
+    const problem = isMissed ? 'it was restored from a backup' : raftLogProblem(floor, position);
     if (problem !== null) this.#distrustForever();
     return { position, problem };
   }
@@ -295,7 +295,7 @@ export class StoreIdentityCheck {
   #recordLog(known: KnownCluster, position: LogPosition | null): void {
     if (position === null) return;
     const isFirst = known.log === null;
-    known.log = updateLog(floorOf(known), position);
+    known.log = updateRaftLogRecord(raftLogFloorOf(known), position);
     if (!isFirst) return;
     this.#savedRevision = 0;
     this.#saveSoon(known);

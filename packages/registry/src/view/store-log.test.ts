@@ -1,4 +1,4 @@
-import { floorOf, logProblem, updateLog } from './store-log.ts';
+import { raftLogFloorOf, raftLogProblem, updateRaftLogRecord } from './store-log.ts';
 
 /** Returns the position of a log that has this many entries at this revision. */
 function at(
@@ -9,7 +9,7 @@ function at(
   return { etcdCluster, atLeast: entries - revision, atMost: entries - revision };
 }
 const ofOldVersion = { revision: 12, log: null };
-const known = { revision: 12, log: updateLog(floorOf(ofOldVersion), at(18, 12)) };
+const known = { revision: 12, log: updateRaftLogRecord(raftLogFloorOf(ofOldVersion), at(18, 12)) };
 
 // etcd 3.4.23 and 3.5.16 reported these numbers.
 test.each([
@@ -17,8 +17,8 @@ test.each([
   ['it was restarted: a new leader writes entries', at(20, 12)],
   ['more was written', at(30, 22)],
 ])('%s: it does not count as a restore', (_, position) => {
-  expect(logProblem(floorOf(known), position)).toBeNull();
-  expect(logProblem(floorOf(ofOldVersion), position)).toBeNull();
+  expect(raftLogProblem(raftLogFloorOf(known), position)).toBeNull();
+  expect(raftLogProblem(raftLogFloorOf(ofOldVersion), position)).toBeNull();
 });
 
 test.each([
@@ -27,21 +27,25 @@ test.each([
   ['restored with a raised revision', at(5, 1_000_000_009)],
   ['restored as another cluster', at(100, 50, '2')],
 ])('%s: the restore is detected', (_, position) => {
-  expect(logProblem(floorOf(known), position)).toMatch(/restored from a backup/);
+  expect(raftLogProblem(raftLogFloorOf(known), position)).toMatch(/restored from a backup/);
 });
 
 test('the record of an older version is enough to detect a restore with a raised revision', () => {
-  expect(logProblem(floorOf(ofOldVersion), at(5, 1_000_000_009))).toMatch(/began again/);
+  expect(raftLogProblem(raftLogFloorOf(ofOldVersion), at(5, 1_000_000_009))).toMatch(/began again/);
 });
 
 test('an accepted restore is not detected again, even if an older version accepted it', () => {
   const accepted = { revision: 1_000_000_020, log: null };
-  expect(logProblem(floorOf(accepted), at(40, 1_000_000_030))).toBeNull();
+  expect(raftLogProblem(raftLogFloorOf(accepted), at(40, 1_000_000_030))).toBeNull();
 });
 
 test('wide bounds, which occur while etcd is writing, do not cause distrust', () => {
-  const before = updateLog(floorOf(ofOldVersion), { etcdCluster: '1', atLeast: 2, atMost: 9 });
-  const floor = floorOf({ revision: 12, log: before });
-  expect(logProblem(floor, { etcdCluster: '1', atLeast: -3, atMost: 2 })).toBeNull();
-  expect(updateLog(before, { etcdCluster: '1', atLeast: -3, atMost: 2 }).surplus).toBe(2);
+  const before = updateRaftLogRecord(raftLogFloorOf(ofOldVersion), {
+    etcdCluster: '1',
+    atLeast: 2,
+    atMost: 9,
+  });
+  const floor = raftLogFloorOf({ revision: 12, log: before });
+  expect(raftLogProblem(floor, { etcdCluster: '1', atLeast: -3, atMost: 2 })).toBeNull();
+  expect(updateRaftLogRecord(before, { etcdCluster: '1', atLeast: -3, atMost: 2 }).surplus).toBe(2);
 });

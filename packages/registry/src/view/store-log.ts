@@ -8,7 +8,7 @@ interface LogFloor {
   readonly surplus: number;
 }
 
-export function floorOf(known: {
+export function raftLogFloorOf(known: {
   readonly revision: Revision;
   readonly log: StoreLogRecord | null;
 }): LogFloor {
@@ -18,7 +18,10 @@ export function floorOf(known: {
 }
 
 /** Returns why this is not the known store. null: there is no sign of that. */
-export function logProblem(floor: LogFloor, { etcdCluster, atMost }: LogPosition): string | null {
+export function raftLogProblem(
+  floor: LogFloor,
+  { etcdCluster, atMost }: LogPosition,
+): string | null {
   if (floor.etcdCluster !== null && floor.etcdCluster !== etcdCluster) {
     return `it is etcd cluster ${etcdCluster}, not ${floor.etcdCluster}: it was restored from a backup or is another one`;
   }
@@ -26,7 +29,7 @@ export function logProblem(floor: LogFloor, { etcdCluster, atMost }: LogPosition
   return 'its log began again: it was restored from a backup or is another one';
 }
 
-export function updateLog(
+export function updateRaftLogRecord(
   floor: LogFloor,
   { etcdCluster, atLeast = floor.surplus }: LogPosition,
 ): StoreLogRecord {

@@ -1,4 +1,4 @@
-import { isCopyOf, isSilent, nextCheckAt, updateLag } from './watch-lag.ts';
+import { isWatchStalled, matchesCachedRange, nextLagCheckAt, updateWatchLag } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 import { keysUnder } from '../store/store.ts';
 
@@ -11,8 +11,8 @@ function silentAt(answers: readonly [revision: number, completeTo: number][]): n
   let lag: WatchLag | null = null;
   for (const [i, [revision, completeTo]] of answers.entries()) {
     const now = i * 2_000;
-    lag = updateLag(lag, { revision, completeTo, now });
-    if (isSilent(lag, now, -Infinity)) return now;
+    lag = updateWatchLag(lag, { revision, completeTo, now });
+    if (isWatchStalled(lag, now, -Infinity)) return now;
   }
   return null;
 }
@@ -52,7 +52,7 @@ test.each<[string, number, number, boolean]>([
   ['is checked 5 s after its last event', 9_000, 4_000, true],
   ['is checked after 15 s, even if events keep coming', 15_000, 14_900, true],
 ])('a watch that lags in one range and delivers in another %s', (_, now, deliveredAt, expected) => {
-  expect(isSilent({ revision: 8, since: 0 }, now, deliveredAt)).toBe(expected);
+  expect(isWatchStalled({ revision: 8, since: 0 }, now, deliveredAt)).toBe(expected);
 });
 
 test.each([
@@ -60,7 +60,7 @@ test.each([
   [100, 10_000],
   [2_000, 25_000],
 ])('a check that etcd has answered in %d ms postpones the next by %d ms', (tookMs, pauseMs) => {
-  expect(nextCheckAt(9_000 - tookMs, 9_000)).toBe(9_000 + pauseMs);
+  expect(nextLagCheckAt(9_000 - tookMs, 9_000)).toBe(9_000 + pauseMs);
 });
 
 describe('the newest key and the count reveal each difference in a range', () => {
@@ -79,10 +79,10 @@ describe('the newest key and the count reveal each difference in a range', () =>
     ['the newest key went', false, { '/a/1': 3 }],
     ['one went and another came', false, { '/a/2': 5, '/a/3': 12 }],
   ])('%s: %s', (_, isSame, after) => {
-    expect(isCopyOf(page, range, entries(after))).toBe(isSame);
+    expect(matchesCachedRange(page, range, entries(after))).toBe(isSame);
   });
 
   test('an empty range equals an empty copy', () => {
-    expect(isCopyOf({ keys: [], more: false, count: 0 }, range, entries({}))).toBe(true);
+    expect(matchesCachedRange({ keys: [], more: false, count: 0 }, range, entries({}))).toBe(true);
   });
 });

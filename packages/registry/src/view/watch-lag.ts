@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core';
 import { get, isInRange } from '../store/store.ts';
-import type { Get, KeyRange, Page, StoredKey } from '../store/store.ts';
+import type { Get, KeyRange, RangePage, StoredKey } from '../store/store.ts';
 
 /** The store has reported a revision that the watch has not reached yet. */
 export interface WatchLag {
@@ -9,7 +9,7 @@ export interface WatchLag {
   readonly since: number;
 }
 
-export interface WatchProgress {
+interface WatchProgress {
   /** The revision in an answer of the store. */
   readonly revision: Revision;
   /** The revision up to which the watch has delivered everything. */
@@ -29,7 +29,7 @@ const pausePerLateMs = 200;
 const maxPauseMs = 25_000;
 
 /** Returns how the watch lags after another answer of the store. null: it does not lag. */
-export function updateLag(
+export function updateWatchLag(
   before: WatchLag | null,
   { revision, completeTo, now }: WatchProgress,
 ): WatchLag | null {
@@ -41,7 +41,7 @@ export function updateLag(
  * Whether the watch has lagged for so long that the store has to be checked for missed changes.
  * @param deliveredAt - boot-clock ms of the last event in any range
  */
-export function isSilent(lag: WatchLag | null, now: number, deliveredAt: number): boolean {
+export function isWatchStalled(lag: WatchLag | null, now: number, deliveredAt: number): boolean {
   if (lag === null) return false;
   return now - Math.max(lag.since, deliveredAt) >= silentMs || now - lag.since >= maxLagMs;
 }
@@ -50,22 +50,22 @@ export function isSilent(lag: WatchLag | null, now: number, deliveredAt: number)
  * Returns when to look for a lag again after a check that found nothing. Each machine makes these
  * checks while anything is written, so in a large cluster they must give way when etcd gets slow.
  */
-export function nextCheckAt(askedAt: number, answeredAt: number): number {
+export function nextLagCheckAt(askedAt: number, answeredAt: number): number {
   const lateMs = Math.max(0, answeredAt - askedAt - promptMs);
   return answeredAt + Math.min(maxPauseMs, pausePerLateMs * lateMs);
 }
 
-export function getNewest(range: KeyRange): Get {
+export function getNewestKey(range: KeyRange): Get {
   return get(range, { limit: 1, newestFirst: true });
 }
 
 /**
  * Whether the entries have the content of the range. Every write changes the number of its keys or
  * its newest revision.
- * @param page - the answer to `getNewest`
+ * @param page - the answer to `getNewestKey`
  */
-export function isCopyOf(
-  page: Page,
+export function matchesCachedRange(
+  page: RangePage,
   range: KeyRange,
   entries: ReadonlyMap<string, Pick<StoredKey, 'modRevision'>>,
 ): boolean {

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 const maxCharacters = 256 * 1024;
 
 /** The last unit files that came from etcd. The key is their hash, so they are never outdated. */
-export class RecentFiles {
+export class UnitFileCache {
   /** hash → text, the oldest first */
   readonly #texts = new Map<string, string>();
   #characters = 0;

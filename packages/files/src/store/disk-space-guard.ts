@@ -2,14 +2,14 @@ import { statfs } from 'node:fs/promises';
 import { formatBytes } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 
-export interface Need {
+export interface SpaceNeeded {
   readonly bytes: number;
   readonly inodes: number;
 }
 
-export interface Claim {
+interface Claim {
   /** Takes what has been written off the claim. @throws {FilesNoSpaceError} if others have filled the disk */
-  use(written: Need): Promise<void>;
+  use(written: SpaceNeeded): Promise<void>;
   release(): void;
 }
 
@@ -18,10 +18,10 @@ const inodeBytes = 4_096;
 const checkEveryBytes = 16 * 1024 ** 2;
 
 /** Keeps transfers out of the disk's reserve. Of two that do not both fit, the first one is served. */
-export class Room {
+export class DiskSpaceGuard {
   readonly #directory: string;
   readonly #reserveBytes: () => number;
-  readonly #claims = new Set<Need>();
+  readonly #claims = new Set<SpaceNeeded>();
 
   constructor(directory: string, reserveBytes: () => number) {
     this.#directory = directory;
@@ -29,7 +29,7 @@ export class Room {
   }
 
   /** @throws {FilesNoSpaceError} */
-  async claim(need: Need): Promise<Claim> {
+  async claim(need: SpaceNeeded): Promise<Claim> {
     const left = { bytes: bytesFor(need), inodes: need.inodes };
     const earlier = { bytes: 0, inodes: 0 };
     for (const { bytes, inodes } of this.#claims) {
@@ -43,7 +43,7 @@ export class Room {
       throw error;
     });
     let checkedAt = left.bytes;
-    const use = async (written: Need): Promise<void> => {
+    const use = async (written: SpaceNeeded): Promise<void> => {
       left.bytes = Math.max(left.bytes - bytesFor(written), 0);
       left.inodes = Math.max(left.inodes - written.inodes, 0);
       if (checkedAt - left.bytes < checkEveryBytes) return;
@@ -53,7 +53,7 @@ export class Room {
     return { use, release };
   }
 
-  async #check(need: Need, claimed: Need): Promise<void> {
+  async #check(need: SpaceNeeded, claimed: SpaceNeeded): Promise<void> {
     const { bavail, bsize, files, ffree } = await statfs(this.#directory);
     const reserve = this.#reserveBytes();
     const free = Math.max(bavail * bsize - reserve - claimed.bytes, 0);
@@ -75,6 +75,6 @@ export class Room {
   }
 }
 
-function bytesFor({ bytes, inodes }: Need): number {
+function bytesFor({ bytes, inodes }: SpaceNeeded): number {
   return bytes + inodes * inodeBytes;
 }

@@ -1,7 +1,7 @@
-import { ArrivalTimes } from './arrival-times.ts';
+import { MtimeAllocator } from './mtime-allocator.ts';
 
 test('files of one size get different seconds, at most ten minutes ahead', () => {
-  const times = new ArrivalTimes();
+  const times = new MtimeAllocator();
   expect([7, 7, 8, 7].map((size) => times.next(size, 100.5))).toEqual([100.5, 101, 100.5, 102]);
   times.forgetBefore(102.5);
   expect(times.next(7, 102.5)).toBe(103);

@@ -5,7 +5,7 @@ const maxAheadSeconds = 600;
  * and a later tree may link any object at any path. So files of one size get different seconds: the
  * second one that arrives in a second is dated one second ahead.
  */
-export class ArrivalTimes {
+export class MtimeAllocator {
   readonly #lastBySize = new Map<number, number>();
 
   /** Both times are in seconds. */

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import { RecentFiles } from './recent-files.ts';
+import { UnitFileCache } from './unit-file-cache.ts';
 
 const hashOf = (text: string): string => createHash('sha1').update(text).digest('hex');
 
 /** Adds texts that repeat one letter. @returns the letters of those that are kept */
 function kept(...added: [letter: string, length: number][]): string {
-  const files = new RecentFiles();
+  const files = new UnitFileCache();
   const texts = added.map(([letter, length]) => letter.repeat(length));
   for (const text of texts) files.add(hashOf(text), text);
   return [...new Set(texts)].map((text) => files.get(hashOf(text))?.[0] ?? '').join('');
@@ -24,7 +24,7 @@ test('a text that is too long displaces nothing', () => {
 });
 
 test('a damaged text does not hide the repaired one', () => {
-  const files = new RecentFiles();
+  const files = new UnitFileCache();
   files.add(hashOf('whole'), 'damaged');
   expect(files.get(hashOf('whole'))).toBeUndefined();
   files.add(hashOf('whole'), 'whole');
