@@ -2,19 +2,19 @@ import { InvalidInputError } from '@muster/core';
 import type { Decrypter } from 'age-encryption';
 import type { ByteReader } from './byte-reader.ts';
 
-/** The library is large, and few backups are encrypted. */
+/** Loads the library on demand, because it is large and few backups are encrypted. */
 const loadAge = () => import('age-encryption');
 
-/** The header has to end within this. A post-quantum recipient takes 1.6 kB of it. */
+/** The limit for the header of an age file. A post-quantum recipient takes 1.6 kB of it. */
 const maxHeaderBytes = 1024 ** 2;
 
 interface Encryption {
-  /** A key that also opens the file, so that it can be verified. It is stored nowhere. */
+  /** A temporary key that also decrypts the file, for verifying it. The key is never stored. */
   readonly throwawayIdentity: string;
   encrypt(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
 }
 
-/** @throws {InvalidInputError} for the text form of age, which the library cannot stream */
+/** Whether a file starts like age's. @throws {InvalidInputError} for its unstreamable text form */
 export function isEncrypted(start: Buffer, label: string): boolean {
   const text = start.toString('latin1');
   if (text.startsWith('-----BEGIN AGE')) {
@@ -25,9 +25,9 @@ export function isEncrypted(start: Buffer, label: string): boolean {
   return text.startsWith('age-encryption.org/');
 }
 
-/** @throws {InvalidInputError} if a recipient is no public key of age */
+/** Prepares encryption for public keys of age. @throws {InvalidInputError} for any other key */
 export async function encryptionFor(keys: readonly string[]): Promise<Encryption> {
-  // `$(cat FILE)` keeps a byte-order mark and a carriage return.
+  // The keys are trimmed, because `$(cat FILE)` keeps a byte-order mark and a carriage return.
   const recipients = keys.map((key) => key.trim());
   const age = await loadAge();
   const encrypter = new age.Encrypter();
@@ -35,14 +35,14 @@ export async function encryptionFor(keys: readonly string[]): Promise<Encryption
     try {
       encrypter.addRecipient(recipient);
     } catch {
-      // The text is not repeated unless it looks public, because it may be a secret key.
+      // The error quotes the key only if it looks public, because it may be a secret key.
       const which = /^age1\w*$/.test(recipient) ? recipient : 'a recipient';
       throw new InvalidInputError(
         `${which} is not a public key of age: "age-keygen -y KEYFILE" prints one`,
       );
     }
   }
-  // A classic second key would undo the protection of post-quantum ones.
+  // The temporary key has to be post-quantum too, or it would weaken post-quantum recipients.
   const isPostQuantum = recipients.some((recipient) => /^age1(?:tag)?pq1/.test(recipient));
   const throwawayIdentity = await (isPostQuantum
     ? age.generateHybridIdentity()
@@ -70,7 +70,7 @@ export async function* decryptBackup(
     throw new InvalidInputError(`${label} is encrypted: name its key file with --identity`);
   }
   const decrypter = await decrypterFor(identities);
-  // The library asks this identity last, and so only if the header is sound and no key fits.
+  // The library tries this identity last, and so only if the header is valid and no key fits.
   decrypter.addIdentity({
     unwrapFileKey: () => {
       throw new InvalidInputError(

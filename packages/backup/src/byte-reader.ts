@@ -7,13 +7,13 @@ export class ByteReader {
     this.#source = chunks[Symbol.asyncIterator]();
   }
 
-  /** Returns the next bytes and leaves them unread. There are fewer at the end of the stream. */
+  /** Returns the next bytes without consuming them, or fewer at the end of the stream. */
   async peek(bytes: number): Promise<Buffer> {
     while (this.#ahead.length < bytes && (await this.#readOn()));
     return this.#ahead.subarray(0, bytes);
   }
 
-  /** Returns the next bytes, or all that are left. There are fewer at the end of the stream. */
+  /** Consumes the next bytes, by default all. Yields fewer at the end of the stream. */
   async *take(bytes = Infinity): AsyncGenerator<Buffer> {
     for (let left = bytes; left > 0 && (await this.peek(1)).length > 0;) {
       const piece = this.#ahead.subarray(0, left);

@@ -1,8 +1,8 @@
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 
 /**
- * The files of a backup, in their order. Each tree has a manifest and contents. The contents are
- * its files, one after the other, but without those that the backup has already.
+ * The files in a backup's archive, in order. Each tree has a manifest and contents, which are its
+ * files concatenated, without those that the backup already contains.
  */
 export const archiveNames = {
   manifest: 'manifest.json',
@@ -23,7 +23,7 @@ export function checksumLine(sha256: string, name: string): string {
   return `${sha256}  ${name}\n`;
 }
 
-/** Knows where each file is in the contents of all trees, taken as one. */
+/** Tracks the offset of each distinct file in the concatenated contents of all trees. */
 export class ContentIndex {
   readonly #offsets = new Map<string, number>();
   #bytes = 0;
@@ -41,13 +41,13 @@ export class ContentIndex {
     return { files, bytes: this.#bytes - before };
   }
 
-  /** The tree of the file has to be added before. */
+  /** Returns the offset of a file, whose tree must have been added before. */
   offsetOf(file: FileEntry): number {
     return this.#offsets.get(keyOf(file)) ?? this.#bytes;
   }
 }
 
-/** `sha256` is a slice of its manifest's text, and would keep all of that in memory. */
+/** Copies the hash, because `sha256` is a slice that would keep its whole manifest in memory. */
 function keyOf({ sha256 }: FileEntry): string {
   return Buffer.from(sha256, 'hex').toString('latin1');
 }

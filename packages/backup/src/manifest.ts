@@ -6,33 +6,33 @@ export const backupFormat = 1;
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {
   readonly format: number;
-  /** `files`: the backup also has the trees of `Files=`. */
+  /** What the backup contains. `files` means that it also has the trees of `Files=`. */
   readonly parts: readonly ('etcd' | 'files')[];
-  /** The id in the record `cluster`, and the cluster's name for people. */
+  /** The id from the `cluster` record, and the cluster's human-readable name. */
   readonly cluster: { readonly id: string; readonly name: string };
   readonly prefix: string;
-  /** In ms since the epoch. */
+  /** When the backup was made, in ms since the epoch. */
   readonly savedAt: number;
   readonly versions: { readonly muster: string; readonly etcd: string };
-  /** The member of etcd knew of no leader, so another one may have had newer data. */
+  /** Set if the etcd member knew of no leader, so that another one may have had newer data. */
   readonly lacksMajority?: true;
-  /** The trees that stored texts name, and that the server could not get. Absent if there are none. */
+  /** The trees that unit files name but the server could not get. Absent if there are none. */
   readonly missingTrees?: readonly MissingTree[];
 }
 
 export interface MissingTree {
   readonly digest: Digest;
-  /** Empty if only revisions name it that no unit has. */
+  /** The units that use the tree. Empty if only unused revisions of projects name it. */
   readonly units: readonly string[];
 }
 
-/** Returns the format that a parsed `manifest.json` names. null: it names none. */
+/** Returns the format version in a parsed `manifest.json`, or null if it has none. */
 export function backupFormatOf(json: unknown): number | null {
   const { format } = fieldsOf(json);
   return typeof format === 'number' ? format : null;
 }
 
-/** Fields that this version does not know are allowed. */
+/** Validates a parsed `manifest.json`. Fields that this version does not know are allowed. */
 export function isBackupManifest(json: unknown): json is BackupManifest {
   const { format, parts, cluster, prefix, savedAt, versions, missingTrees = [] } = fieldsOf(json);
   const { id, name } = fieldsOf(cluster);

@@ -18,7 +18,7 @@ type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 interface BackupContents {
   readonly manifest: BackupManifest;
-  /** `bytes` counts the checksum at its end too. */
+  /** The snapshot of etcd. `bytes` includes the checksum at its end. */
   readonly snapshot: { readonly bytes: number; readonly chunks: Chunks };
   readonly trees: Iterable<TreeToPack> | AsyncIterable<TreeToPack>;
 }
@@ -30,15 +30,15 @@ export interface TreeToPack {
 }
 
 /**
- * Returns the bytes of a backup. It reads its contents only as fast as these are taken, and
- * compresses them on another thread. If a part fails, the gzip stream gets no end.
+ * Yields the bytes of a backup. The contents are read only as fast as the output is consumed, and
+ * compressed on another thread. If a part fails, the gzip stream is left unterminated.
  */
 export async function* packBackup(
   contents: BackupContents,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const tar = Readable.from(archiveOf(contents, signal), { objectMode: false });
-  // An error destroys the gzip stream, and so reaches its reader.
+  // The callback can ignore errors: they destroy the gzip stream, and so reach its reader.
   yield* pipeline(tar, createGzip({ level: 1, chunkSize: 64 * 1024 }), () => undefined);
 }
 

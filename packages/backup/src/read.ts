@@ -22,7 +22,7 @@ import { checkedSnapshot, isEtcdSnapshot } from './snapshot-check.ts';
 
 export interface ReadBackupOptions {
   readonly path: string;
-  /** How errors name the file. Default: `path`. */
+  /** The name of the file in error messages. Defaults to `path`. */
   readonly label?: string;
   /** Secret keys of age, or the texts of files with such keys. */
   readonly identities: readonly string[];
@@ -32,26 +32,26 @@ export interface ReadBackupOptions {
 }
 
 export interface CheckedBackup {
-  /** null: the file is a plain snapshot of etcd. */
+  /** Null if the file is a plain snapshot of etcd. */
   readonly manifest: BackupManifest | null;
-  /** The SHA-256 of the file as it is, in hex. */
+  /** The SHA-256 of the file as it is stored, in hex. */
   readonly fileHash: string;
   readonly snapshotBytes: number;
   readonly trees: readonly {
     readonly digest: Digest;
-    /** The size of its files, also of those that it shares with other trees. */
+    /** The size of the tree's files, including those that it shares with other trees. */
     readonly bytes: number;
-    /** About this much room it takes in a store that has the trees before it. */
+    /** The estimated disk space that the tree needs in a store that has the preceding trees. */
     readonly diskBytes: number;
   }[];
 }
 
-/** A file or folder takes a block on the disk, and the name of a shared file takes some bytes too. */
+/** The estimated disk space for each file or folder, and for each directory entry. */
 const overheadBytes = { inode: 4096, name: 200 };
 
-/** Takes the parts of a backup. They are not known to be sound before the reading has ended. */
+/** Receives the parts of a backup. They are verified only once the whole file has been read. */
 interface PartSink {
-  /** @param bytes - the size of the part, or a lower bound of it */
+  /** Receives the snapshot of etcd. `bytes` is its size, or a lower bound of that. */
   snapshot(chunks: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
   tree(manifest: Manifest, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
 }
@@ -87,7 +87,7 @@ export async function readBackup(
       unreadable(error);
     }
   }
-  /** Whatever the decryption or the decompression throws means that the file is damaged. */
+  /** Passes chunks on, and reports any error of decryption or decompression as a damaged file. */
   async function* layer(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     try {
       for await (const chunk of chunks) {
@@ -107,13 +107,13 @@ export async function readBackup(
     }
     if ((await reader.peek(2)).toString('hex') === '1f8b') {
       const gunzip = createGunzip({ chunkSize: 256 * 1024 });
-      // An error destroys the gzip stream, and so reaches its reader.
+      // The callback can ignore errors: they destroy the gzip stream, and so reach its reader.
       reader = new ByteReader(layer(pipeline(reader.take(), gunzip, () => undefined)));
     }
     const parts = isEtcdSnapshot(await reader.peek(tarBlockBytes))
       ? await readSnapshot(reader, size, sink, label)
       : await readArchive(new TarReader(reader, label), sink, label);
-    // The checksums of gzip and age come last.
+    // Read to the very end, because only there do gzip and age verify their checksums.
     await drain(reader.take());
     await drain(whole.take());
     return { ...parts, fileHash: hash.digest('hex') };
@@ -187,7 +187,7 @@ class TarReader {
     return (await this.#nextHeader())?.path;
   }
 
-  /** The chunks have to be read to their end before the next call. */
+  /** Opens the archive's next file. Its chunks must be read to the end before the next call. */
   async open(name: string): Promise<{ bytes: number; chunks: AsyncIterable<Uint8Array> }> {
     const header = await this.#nextHeader();
     if (header?.path !== name || header.size === undefined) throw damaged(this.#label);
@@ -201,7 +201,7 @@ class TarReader {
     return concatChunks(chunks);
   }
 
-  /** null: the next block is not the header of a regular file. */
+  /** Peeks at the next block. Returns null if it is not the header of a regular file. */
   async #nextHeader(): Promise<Header | null> {
     const block = await this.#reader.peek(tarBlockBytes);
     try {

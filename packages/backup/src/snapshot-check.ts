@@ -9,8 +9,8 @@ export function isEtcdSnapshot(start: Buffer): boolean {
 }
 
 /**
- * Passes a snapshot of etcd on.
- * @param mismatch - makes the error that is thrown at the end, if the checksum does not fit
+ * Passes a snapshot of etcd through, and verifies its checksum at the end.
+ * @param mismatch - creates the error that is thrown if the checksum is wrong
  */
 export async function* checkedSnapshot(
   chunks: AsyncIterable<Uint8Array>,

@@ -10,14 +10,14 @@ import { readBackup } from './read.ts';
 import type { CheckedBackup, ReadBackupOptions } from './read.ts';
 
 interface UnpackOptions extends ReadBackupOptions {
-  /** It is created if it is missing. `etcd.db` and `trees/` in it are replaced. */
+  /** The target, which is created if it is missing. `etcd.db` and `trees/` in it are replaced. */
   readonly directory: string;
 }
 
 export interface UnpackedBackup extends CheckedBackup {
   /** The snapshot of etcd, with its checksum at the end. */
   readonly snapshotPath: string;
-  /** It has the manifest of each of `trees` under its position in that list, and `contents`. */
+  /** Has the file `contents`, and each tree's manifest in a file named by its index in `trees`. */
   readonly treesDirectory: string;
 }
 

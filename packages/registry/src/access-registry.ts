@@ -72,7 +72,7 @@ export class StoreAccessRegistry implements AccessRegistry {
       success: [put(key, value)],
       failure: [get(oneKey(key))],
     });
-    // A transaction that was sent twice fails on its own first write.
+    // A retried transaction fails because of its own first write, which counts as success.
     return succeeded || gets[0]?.keys[0]?.value === value;
   }
 
@@ -108,7 +108,7 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 }
 
-/** The message leaves out the problem, which could quote a part of a private key. */
+/** The error omits the parser's message, which could quote a part of a private key. */
 function parseOrThrow<T>(stored: StoredKey, parse: Parse<T>): T {
   const parsed = parse(stored);
   if (parsed.type === 'parsed') return parsed.record;

@@ -52,14 +52,11 @@ export class StoreAgentRegistry implements AgentRegistry {
   #settings: MachineSettings | null = null;
   #maintenance: Maintenance | null = null;
   #restore: Restore | null = null;
-  /** unit → mod revision of its `Release` */
+  /** Maps each unit to the mod revision of its `Release` record. */
   readonly #releases = new Map<string, Revision>();
   #snapshot: AgentSnapshot | null = null;
   #term: LeaseTerm | null = null;
-  /**
-   * The number of the informer's read that has to be completed before the assignments count as
-   * current.
-   */
+  /** The assignments count as current once the informer has completed the read with this number. */
   #requiredRead = 0;
 
   constructor(options: AgentRegistryOptions) {
@@ -85,8 +82,8 @@ export class StoreAgentRegistry implements AgentRegistry {
     identity.onChange(changed);
     presence.listeners.onLease((term) => this.#onTerm(term));
     presence.onChange(() => {
-      // Assignments may have been withdrawn while this machine was absent. It has to know that
-      // before it acts on them again.
+      // Assignments may have been withdrawn while this machine was unregistered, so the agent must
+      // see the current ones before it acts again.
       if (this.#isBehind()) this.#informer.resync();
       changed();
     });
@@ -128,7 +125,7 @@ export class StoreAgentRegistry implements AgentRegistry {
     };
   }
 
-  /** See `Registry.maintenance`. */
+  /** Returns this machine's maintenance record. See `Registry.maintenance`. */
   maintenance(): Maintenance | null {
     this.#assertRead();
     return this.#maintenance;
@@ -137,7 +134,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   #assertRead(): void {
     const { identity } = this.#options;
     identity.assertTrusted();
-    // Older records are those of the store that this machine had before it accepted this one.
+    // Records older than the acceptance come from the previous store, and must not be used.
     if (this.#informer.revision < (identity.acceptance().acceptedAt ?? 1)) {
       throw new StoreUnavailableError('etcd: the assignments have never been read completely');
     }
@@ -197,8 +194,8 @@ export class StoreAgentRegistry implements AgentRegistry {
   }
 
   /**
-   * After a gap in the renewals, everything is read again. A watch may deliver the changes made
-   * during the gap one by one.
+   * Reads everything again after a gap in the lease renewals, because a watch may deliver the
+   * changes from that gap one by one.
    */
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;
@@ -254,7 +251,7 @@ export class StoreAgentRegistry implements AgentRegistry {
 
   #putMaintenance(machine: string, key: string, stored: StoredKey | null): void {
     const parsed = stored === null ? null : parseMaintenance(machine, stored);
-    // The last valid record stays. It permits no reboot, because its revision is out of date.
+    // The last valid record stays. It cannot permit a reboot, because its revision is stale.
     if (parsed?.type === 'malformed') this.#report(key, parsed.problem);
     else this.#maintenance = parsed?.record ?? null;
   }
@@ -273,8 +270,8 @@ export class StoreAgentRegistry implements AgentRegistry {
   }
 
   /**
-   * The leader writes the assignments before it ends a hold or releases a unit, but each range has a
-   * watch of its own. So `lease` is null until all ranges were read again.
+   * Makes `lease` return null until all ranges were read again. The leader writes assignments
+   * before it ends a hold or releases a unit, but the watches may deliver them in another order.
    */
   #awaitAssignments(): void {
     this.#requiredRead = this.#informer.resync();

@@ -17,12 +17,12 @@ import type { Registry } from './registry.ts';
 
 interface FakeRegistryOptions {
   readonly machineId: string;
-  /** Default: real time. */
+  /** Defaults to the real clock. */
   readonly clock?: Clock;
-  /** Default: no output. */
+  /** Defaults to a log that discards everything. */
   readonly log?: Log;
   readonly prefix?: string;
-  /** Default: the machine has never belonged to a cluster. */
+  /** Defaults to the state of a machine that has never belonged to a cluster. */
   readonly knownStore?: StoreIdentityStore;
   readonly observer?: RegistryObserver;
 }

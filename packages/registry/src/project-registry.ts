@@ -16,7 +16,7 @@ import { recordOrNull } from './records/kind.ts';
 
 interface Writes {
   readonly plain: (changes: readonly ConditionalWrite[]) => Promise<readonly UnitWriteResult[]>;
-  /** The hold after a restore stops these. */
+  /** Makes writes that change units. These are refused during the hold after a restore. */
   readonly ofUnits: (
     changes: ConditionalWrite[],
     claim?: HostClaim,

@@ -51,7 +51,7 @@ export interface Registry {
   readonly units: UnitRegistry;
   readonly access: AccessRegistry;
   readonly addresses: WatchedRecords<Address>;
-  /** The records without their values. `units.credentials` reads those. */
+  /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
   readonly copies: CopyRegistry;
   readonly proxy: ProxyRegistry;
@@ -60,29 +60,27 @@ export interface Registry {
   readonly presence: Presence;
   readonly members: EtcdMembers &
     Pick<StoreMembers, 'locate'> & {
-      /** See `StoreMembers.hostInUse`. null: the store has no members. */
+      /** See `StoreMembers.hostInUse`. Returns null if the store has no members. */
       readonly hostInUse: () => string | null;
     };
   /**
-   * The record of this machine. null: there is none. `agent.onChange` reports its changes, and it
-   * throws when `agent.snapshot` does.
+   * Returns this machine's maintenance record, or null if there is none. `agent.onChange` reports
+   * its changes, and it throws when `agent.snapshot` does.
    */
   maintenance(): Maintenance | null;
   campaign(candidate: Candidate): Campaign;
-  /** Reads who leads, without a view of the cluster. null: nobody, or the record does not parse. */
+  /** Reads the leader directly from etcd. Null if there is none, or its record does not parse. */
   leader(): Promise<Leader | null>;
-  /** The highest revision that was seen. null: the store is not trusted, or was not read yet. */
+  /** The highest revision that was seen. Null if the store is not trusted, or was not read yet. */
   revision(): Revision | null;
-  /**
-   * false: etcd does not hold the cluster that this machine belongs to. Nothing is changed then.
-   */
+  /** False if etcd does not hold this machine's cluster. musterd then changes nothing. */
   isTrusted(): boolean;
   readonly identity: {
-    /** What this machine knows of its store, also if that does not answer. */
+    /** Returns the locally saved identity of the store, which needs no connection to etcd. */
     known(): Promise<StoreIdentityRecord | null>;
     /** Checks the store now. @throws {StoreUntrustedError} and {StoreUnavailableError} */
     verify(): Promise<void>;
-    /** Calls the listener after each answer that needs a majority, also of an untrusted store. */
+    /** Calls the listener after each response that needs a quorum, even from an untrusted store. */
     onAnswer(listener: () => void): Unsubscribe;
   };
   /**
@@ -99,7 +97,7 @@ interface RegistryOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly knownStore: StoreIdentityStore;
-  /** The ttl of machine leases. Absent: any unanswered renewal counts as an outage. */
+  /** The TTL of machine leases. If absent, any unanswered renewal counts as an outage. */
   readonly machineTtlMs?: number;
   readonly observer?: RegistryObserver;
   /** See `StoreIdentityOptions.objection`. */
@@ -125,7 +123,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
   const seen = observer === undefined ? bare : withObserver(observer, bare);
-  // The leader's lease is short, and there is only one in the cluster.
+  // The leader's lease is always urgent: it is short, and there is only one in the cluster.
   const isUrgent = (lease: string): boolean => presence.isUrgent || lease !== presence.session();
   const store = withConnectivity(
     contact,
@@ -154,7 +152,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const history = new StoreHistory({ ...common, store: seen, closing: closing.signal });
   const access = new StoreAccessRegistry(common);
   const discovery = new DiscoveryView(common);
-  // etcd refuses these keys of a worker until the leader has granted them. That is no outage.
+  // These bypass the tracker too: etcd refuses a worker's keys until the leader grants them.
   const own = { ...common, store: seen, machineId, presence, watched: discovery };
   agent.start();
   return {

@@ -61,9 +61,9 @@ interface UnitRegistryOptions extends StoreContext {
 }
 
 const getsPerTxn = 100;
-/** Each home takes up to two of the 128 compares. */
+/** Each sticky unit's home takes up to two of a transaction's 128 compares. */
 const homesPerTxn = 60;
-/** A compaction can overtake a read at a fixed revision, but not three times in a row. */
+/** A read at a fixed revision is retried if a compaction removes that revision meanwhile. */
 const maxDetailAttempts = 3;
 
 /** The API's access to the store. */
@@ -161,7 +161,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     const found = needed.size === 0 ? null : await this.#read([...needed]);
     const changes = writes.map((write, i) => {
       const [change, key] = [unitRecordWrite(keys, write), texts[i]];
-      // No key has this create revision, so a text that is gone makes a conflict.
+      // No key has the create revision 1, so a missing unit file causes a conflict.
       return key
         ? { ...change, whileExists: [found?.get(key) ?? { key, createRevision: 1 }] }
         : change;
@@ -356,8 +356,7 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   /**
-   * Reads single keys, in batches. Without `revision`, later batches may be newer than the first
-   * one.
+   * Reads single keys in batches. Without `revision`, later batches may be newer than the first.
    */
   async #read(keys: readonly string[], revision?: number): Promise<Map<string, StoredKey>> {
     const { store } = this.#options;

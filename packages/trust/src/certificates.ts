@@ -13,13 +13,13 @@ import {
 import { beginningOf, certificateLifeMs } from './validity.ts';
 import { createAuthority, sign, signWithBeginning } from './x509.ts';
 
-/** An authority cannot be renewed, so its beginning must not depend on a clock that is ahead. */
+/** CAs are valid from 2000: they cannot be renewed, so a clock that is ahead must not matter. */
 const authorityBeginning = Date.UTC(2000, 0);
 const authorityLifeMs = 20 * certificateLifeMs;
-/** Certificates begin in the past, for machines whose clocks are behind. */
+/** Certificates are backdated by this much, for machines whose clocks are behind. */
 const backdateMs = 3600_000;
 
-/** @param cluster - the name of the cluster, for people */
+/** Creates the CAs for the API and for etcd. `cluster` is the cluster's human-readable name. */
 export async function createAuthorities(cluster: string, now: number): Promise<Authorities> {
   const time = {
     from: Math.min(authorityBeginning, now - backdateMs),
@@ -33,8 +33,8 @@ export async function createAuthorities(cluster: string, now: number): Promise<A
 }
 
 /**
- * Signs the certificates that a holder's record describes. Nothing is stored.
- * @param validAt - the certificates begin no later than this, whatever the record says
+ * Signs the certificates that the record of a user or machine describes. Nothing is stored.
+ * @param validAt - the certificates become valid no later than this, whatever the record says
  */
 export async function issue(
   { cluster, api, etcd }: Authorities,
@@ -59,7 +59,7 @@ export async function issue(
   return { ...forApi, etcd: { ca: etcd.cert, cert: forEtcd, user } };
 }
 
-/** Signs a certificate again, so that it has begun by `now`. All else stays, also its end. */
+/** Signs a certificate again so that it is already valid at `now`. All else stays, also its end. */
 export function backdate(authority: Authority, cert: string, now: number): Promise<string> {
   return signWithBeginning(authority, cert, Math.min(beginningOf(cert), now - backdateMs));
 }
@@ -74,12 +74,12 @@ function dnsNamesOf({ name, role, hostname }: Holder): string[] {
 }
 
 interface FirstServer {
-  /** Its private key. */
+  /** The server's private key as PEM. */
   readonly key: string;
   readonly machine: Applicant;
 }
 
-/** The first server needs its certificates before there is an etcd. */
+/** Issues the certificates of the first server, which needs them before etcd exists. */
 export async function issueFirstServer(
   authorities: Authorities,
   server: FirstServer & { readonly now: number },
@@ -91,8 +91,8 @@ export async function issueFirstServer(
 }
 
 /**
- * Stores the authorities and the record of the first server. It can be repeated.
- * @returns `taken` if etcd has other authorities; nothing is changed then
+ * Stores the CAs and the certificate record of the first server. This is idempotent.
+ * @returns `taken` if etcd has other CAs; nothing is changed then
  */
 export async function foundCluster(
   registry: AccessRegistry,
@@ -103,10 +103,10 @@ export async function foundCluster(
   return stored.api.cert === authorities.api.cert ? 'founded' : 'taken';
 }
 
-/** The time of a request is also the beginning of what it creates. */
+/** Who made a request and when. What the request creates is valid from that time. */
 export type TimedOrigin = Origin & { readonly at: number };
 
-/** Returns the record of a server that nobody has admitted, because it is the only one. */
+/** Returns the certificate record of the first server, which joins without a token. */
 export function firstHolder({ key, machine }: FirstServer, origin: TimedOrigin): Holder {
   return {
     name: machine.id,
@@ -123,8 +123,8 @@ export function firstHolder({ key, machine }: FirstServer, origin: TimedOrigin):
 }
 
 /**
- * Returns a certificate of etcd's user `root` from a new authority, for an etcd on loopback that
- * trusts only this authority. It serves that etcd and its client alike.
+ * Returns a certificate for etcd's user `root` from a new, temporary CA, for an etcd on loopback
+ * that trusts only this CA. Both that etcd and its client use the certificate.
  */
 export async function issueThrowawayRoot(
   now: number,

@@ -8,8 +8,8 @@ const lifeMs = 90 * dayMs;
 const maxCommonNameLength = 64;
 
 /**
- * Creates the internal CA for routes. It cannot be renewed, so a wrong clock must not shorten it. Its
- * name is unique, so that a client can trust those of several clusters.
+ * Creates the internal CA for routes. It cannot be renewed, so a wrong clock must not shorten it.
+ * Its name is unique, so that a client can trust those of several clusters.
  */
 export function createRouteAuthority(now: number): Promise<Authority> {
   return createAuthority(`muster routes CA ${nodeCrypto().randomBytes(4).toString('hex')}`, {
@@ -18,7 +18,7 @@ export function createRouteAuthority(now: number): Promise<Authority> {
   });
 }
 
-/** Returns a certificate for a web server as PEM. It begins a day early, for clocks that are behind. */
+/** Returns a web server's certificate as PEM. It is backdated a day, for clocks that are behind. */
 export async function issueForHost(
   authority: Authority,
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },

@@ -1,7 +1,7 @@
 import type * as Crypto from 'node:crypto';
 import { serialOf } from '@muster/core';
 
-/** Loads the module on demand, because it would slow down the start of every command. */
+/** Loads `node:crypto` on demand, because it would slow down the start of every command. */
 export function nodeCrypto(): typeof Crypto {
   return process.getBuiltinModule('node:crypto');
 }
@@ -21,7 +21,7 @@ export function sha256(data: Buffer | string): string {
   return nodeCrypto().createHash('sha256').update(data).digest('hex');
 }
 
-/** Identifies a CA by its public key. Each token contains this text. */
+/** Returns the SHA-256 of a CA's public key, which each join token contains. */
 export function fingerprintOf(cert: string): string {
   return sha256(publicKeyOf(cert));
 }

@@ -15,8 +15,8 @@ export function serverUrl(address: string, port = apiPort): string {
 }
 
 /**
- * The `CN` of a machine's certificate for etcd. etcd does not know of revocations. Without the
- * generation, a stolen certificate would work again once its machine has joined anew.
+ * Returns a machine's etcd user, the `CN` of its certificate. etcd ignores revocations, so without
+ * the generation a stolen certificate would work again once its machine has rejoined.
  */
 export function etcdUserOf(holder: { readonly name: string; readonly generation: number }): string {
   return `${holder.name}.${holder.generation}`;

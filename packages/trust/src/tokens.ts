@@ -6,7 +6,7 @@ import { fingerprintOf, nodeCrypto, sha256 } from './keys.ts';
 
 const defaultValidMs = 24 * 3600_000;
 
-/** @throws {InvalidInputError} whose message does not repeat the text, as it may have a secret */
+/** Splits a token. @throws {InvalidInputError} that does not quote the possibly secret text */
 export function parseToken(text: string): { fingerprint: string; secret: string } {
   const [, fingerprint, secret] = /^muster1_([\da-f]{64})_([\da-f]{32})$/.exec(text.trim()) ?? [];
   if (fingerprint !== undefined && secret !== undefined) return { fingerprint, secret };
@@ -15,12 +15,12 @@ export function parseToken(text: string): { fingerprint: string; secret: string 
   );
 }
 
-/** The id names a token in lists and logs. It does not reveal the secret. */
+/** Returns the short id that names a token in lists and logs. It does not reveal the secret. */
 export function tokenId(hash: string): string {
   return hash.slice(0, 12);
 }
 
-/** @throws {InvalidInputError} */
+/** Returns the id of a token from its full text. @throws {InvalidInputError} if it is malformed */
 export function idOfToken(text: string): string {
   return tokenId(sha256(parseToken(text).secret));
 }
@@ -36,15 +36,15 @@ export function rightsOf({ role, project }: Rights): Rights {
   return project === undefined ? { role } : { role, project };
 }
 
-/** Returns `admin`, or `deployer of shop`. */
+/** Describes a role for messages, for example as `admin` or `deployer of shop`. */
 export function rolePhrase({ role, project }: Rights): string {
   return project === undefined ? role : `${role} of ${project}`;
 }
 
 interface WantedToken extends Rights {
-  /** null for machines. */
+  /** The person or program that will use the token. Null in a token for machines. */
   readonly name: string | null;
-  /** Default: 24 hours. */
+  /** How long the token is valid. Defaults to 24 hours. */
   readonly validMs?: number;
   readonly origin: TimedOrigin;
 }
@@ -86,7 +86,7 @@ export async function createToken(
   return { ...renderToken(token), token: `muster1_${fingerprintOf(api.cert)}_${secret}` };
 }
 
-/** A name has one role at a time, so that the list of certificates tells what it may do. */
+/** Refuses a second role for a name, so that the list of certificates shows what it may do. */
 export function assertSameRole(
   holder: Holder | null,
   { role, project }: Rights,

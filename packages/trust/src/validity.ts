@@ -2,12 +2,12 @@ import { nodeCrypto } from './keys.ts';
 
 export const certificateLifeMs = 365 * 24 * 3600_000;
 
-/** Returns the beginning of a certificate, in ms since the epoch. */
+/** Returns when a certificate becomes valid, in ms since the epoch. */
 export function beginningOf(cert: string): number {
   return Date.parse(new (nodeCrypto().X509Certificate)(cert).validFrom);
 }
 
-/** Returns the end of a certificate, in ms since the epoch. */
+/** Returns when a certificate expires, in ms since the epoch. */
 export function expiryOf(cert: string): number {
   return Date.parse(new (nodeCrypto().X509Certificate)(cert).validTo);
 }
@@ -19,8 +19,8 @@ export function isRenewalDue(cert: string, now: number): boolean {
 }
 
 /**
- * Whether a renewed certificate is of more use than the former one. One from a server with a wrong
- * clock may begin in the future, or end no later.
+ * Whether a renewed certificate is better than the former one. A server with a wrong clock may
+ * issue one that is not valid yet, or expires no later.
  */
 export function isImprovement(renewed: string, former: string, now: number): boolean {
   if (now < beginningOf(renewed)) return false;

@@ -8,7 +8,7 @@ export interface CertificateContent {
   readonly commonName: string;
   readonly role: string;
   readonly generation: number;
-  /** SPKI in DER. */
+  /** The subject's public key, as SPKI in DER. */
   readonly publicKey: Buffer;
   /** A certificate without DNS names is for clients only. */
   readonly dnsNames: readonly string[];
@@ -40,7 +40,7 @@ export async function createAuthority(
   return { cert: `${cert.toString('pem')}\n`, key };
 }
 
-/** Returns the certificate as PEM. */
+/** Signs a certificate with this CA, and returns it as PEM. */
 export async function sign(authority: Authority, content: CertificateContent): Promise<string> {
   const x509 = loadX509();
   const keys = await importKeys(authority.key);
@@ -70,7 +70,7 @@ export async function sign(authority: Authority, content: CertificateContent): P
   return `${cert.toString('pem')}\n`;
 }
 
-/** Returns a copy of a certificate of this authority that begins at another time. */
+/** Returns a copy of a certificate of this CA that is valid from another time. */
 export async function signWithBeginning(
   authority: Authority,
   pem: string,

@@ -4,7 +4,7 @@ import { Mutex } from '@muster/core';
 import { createDiskOperations } from './operations.ts';
 import type { DiskOperations } from './operations.ts';
 
-/** One call reads or writes at most this much, so that transfers take turns. */
+/** One call reads or writes at most this much, so that concurrent transfers share the thread. */
 export const diskBatchLimits = { bytes: 512 * 1024, files: 64 } as const;
 
 const idleMs = 5_000;
@@ -24,8 +24,8 @@ interface Answer<T> {
 type Result<K extends keyof DiskOperations> = Awaited<ReturnType<DiskOperations[K]>>;
 
 /**
- * Runs `createDiskOperations` in a worker thread. Synchronous calls cost a third of what promises do, and
- * there they do not delay the event loop. The thread exists only while there is work.
+ * Runs `createDiskOperations` in a worker thread. Synchronous calls cost a third of what promises
+ * do, and there they do not delay the event loop. The thread exists only while there is work.
  */
 export class DiskWorker {
   readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();
@@ -52,7 +52,7 @@ export class DiskWorker {
     });
   }
 
-  /** Lends the buffer of `read` and `write`. Both threads share it, so big files leave no garbage. */
+  /** Lends out the buffer of `read` and `write`. Both threads share it, which avoids garbage. */
   withBuffer<T>(use: (buffer: Uint8Array) => Promise<T>): Promise<T> {
     return this.#bufferLock.run(() => use(this.#sharedBuffer()));
   }
@@ -101,7 +101,7 @@ export class DiskWorker {
   }
 }
 
-/** The thread gets the text of this function, so it may use only its arguments and the globals. */
+/** Runs in the worker from its source text, so it may use only its arguments and globals. */
 function serve(port: MessagePort, work: Record<string, (...args: unknown[]) => unknown>): void {
   port.on('message', ({ id, name, args }: Call) => {
     new Promise((resolve) => resolve(work[name]?.(...args))).then(
@@ -112,7 +112,7 @@ function serve(port: MessagePort, work: Record<string, (...args: unknown[]) => u
   });
 }
 
-/** Cuts a list into calls that are short for the thread, and cheap to copy to it. */
+/** Splits a list into batches that the worker thread handles quickly and that are cheap to copy. */
 export function* batchesOf<T>(items: readonly T[], size = 1_000): Generator<readonly T[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
 }

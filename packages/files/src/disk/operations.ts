@@ -1,7 +1,7 @@
 import type * as Fs from 'node:fs';
 import type { ManifestEntry } from '@muster/core/files';
 
-/** Bytes of a file. The parts of one call follow each other in the shared buffer. */
+/** A byte range of a file. The slices of one call follow each other in the shared buffer. */
 export interface FileSlice {
   readonly path: string;
   readonly offset: number;
@@ -9,18 +9,18 @@ export interface FileSlice {
 }
 
 export interface FileSliceWrite extends FileSlice {
-  /** The file is complete and verified: it is synced and gets this name. `time` is in seconds. */
+  /** Set on the last slice: the file is then synced and renamed to `path`. `time` is in seconds. */
   readonly finish?: { readonly path: string; readonly mode: number; readonly time: number };
 }
 
-/** An entry at its absolute path. A file is a hard link to `target`. */
+/** A file, folder or symlink to create at an absolute path. A file is a hard link to `target`. */
 export interface EntryPlacement {
   readonly type: ManifestEntry['type'];
   readonly path: string;
   readonly target: string;
 }
 
-/** A file gets this time in seconds, or a later second than the file that it replaces. */
+/** Sets a file's mtime to `time` in seconds, but at least a second after that of `replaced`. */
 export interface MtimeUpdate {
   readonly path: string;
   readonly time: number;
@@ -37,7 +37,7 @@ export type DiskOperations = ReturnType<typeof createDiskOperations>;
  */
 export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants;
-  /** etcd may share the disk, and its own syncs would wait behind gigabytes of unwritten data. */
+  /** Large files are synced this often, because etcd's syncs would wait behind unwritten data. */
   const syncEveryBytes = 32 * 1024 ** 2;
   const damageCodes = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENXIO', 'EIO', 'EBADMSG', 'EUCLEAN'];
   let lastSync: Promise<unknown> = Promise.resolve();
@@ -64,8 +64,8 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   }
 
   /**
-   * Lets `prepare` open files and choose those to sync. Syncs side by side share their trips to the
-   * disk, which takes a fraction of the time. They leave one of Node's four threads to musterd.
+   * Lets `prepare` open files and choose which to sync. Parallel syncs share disk flushes, which is
+   * much faster. Only three run at once, which leaves one of Node's four threads to musterd.
    */
   function withSync(
     prepare: (open: (path: string, flags: number) => number, sync: (fd: number) => void) => void,
@@ -111,11 +111,11 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
     if (type === 'file') return fs.linkSync(target, path);
     if (type === 'link') return fs.symlinkSync(target, path);
     fs.mkdirSync(path);
-    // The owner may write, because only root could remove the folder otherwise.
+    // The folder is writable for its owner, because otherwise only root could remove it.
     fs.chmodSync(path, 0o755);
   }
 
-  /** A file is replaced in one step, so that a running unit always finds one. */
+  /** Replaces an entry. A file is replaced atomically, so that a running unit always finds one. */
   function replace(entry: EntryPlacement, spare: string): void {
     // Another repair may have made the folder meanwhile.
     if (entry.type !== 'file' && isInPlace(entry)) return;
@@ -125,11 +125,11 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
     }
     create({ ...entry, path: spare });
     fs.renameSync(spare, entry.path);
-    // A rename does nothing if both names belong to one file.
+    // `rename` leaves both names in place if they are hard links to the same file.
     fs.rmSync(spare, { force: true });
   }
 
-  /** Calls `act` for each name in a folder, and lets other calls have their turn meanwhile. */
+  /** Calls `act` for each entry of a folder, and yields to other calls now and then. */
   async function eachIn(path: string, act: (entry: Fs.Dirent) => Promise<void> | void) {
     const folder = unless(['ENOENT'], () => fs.opendirSync(path));
     if (folder === undefined) return;
@@ -146,7 +146,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   async function removeTree(path: string, isFolder: boolean): Promise<void> {
     if (!isFolder) return unless(['ENOENT'], () => fs.unlinkSync(path));
     await eachIn(path, (entry) => removeTree(`${path}/${entry.name}`, entry.isDirectory()));
-    // This also takes names that are not UTF-8, which no manifest has.
+    // `rmSync` also removes the names that are not UTF-8, which the loop above cannot address.
     unless(['ENOENT'], () => fs.rmSync(path, { recursive: true }));
   }
 
@@ -158,7 +158,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
         return stats?.isFile() === true ? stats.size : -1;
       }),
 
-    /** Returns the number of each inode, or null. */
+    /** Returns the inode number of each path, or null if it is missing or unreadable. */
     inodes: (paths: readonly string[]): (bigint | null)[] =>
       paths.map(
         (path) => unless(damageCodes, () => fs.lstatSync(path, { bigint: true }).ino) ?? null,
@@ -166,7 +166,9 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
 
     areInPlace: (entries: readonly EntryPlacement[]): boolean[] => entries.map(isInPlace),
 
-    /** Returns for each part whether it could be read from a file of the expected size. */
+    /**
+     * Reads slices into the buffer. Returns for each whether that worked and the size was right.
+     */
     read(parts: readonly (FileSlice & { readonly size: number })[]): boolean[] {
       let at = 0;
       return parts.map(({ path, offset, length, size }) => {
@@ -184,7 +186,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
       });
     },
 
-    /** Each part belongs to another file. After a failure, none of them is left under its `path`. */
+    /** Writes slices of different files. After a failure, their temporary files are removed. */
     async write(parts: readonly FileSliceWrite[]): Promise<void> {
       try {
         await withSync((open, sync) => {
@@ -211,8 +213,9 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
     },
 
     /**
-     * Returns how many entries it has placed. The next one's object is missing or at the limit of links.
-     * @param spare - a free name, if the entries replace what is at their paths
+     * Creates entries and returns how many. It stops at a file whose object is missing or has too
+     * many hard links.
+     * @param spare - a free temporary name, if the entries replace what is at their paths
      */
     place(entries: readonly EntryPlacement[], spare: string | null): number {
       for (const [index, entry] of entries.entries()) {
@@ -231,7 +234,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
       for (const { path, time, replaced } of files) {
         const oldMs = replaced === null ? 0 : (statOf(replaced)?.mtimeMs ?? 0);
         const newer = Math.max(time, Math.floor(oldMs / 1_000) + 1);
-        // A read-only disk must not keep a unit from its start.
+        // Errors are ignored, because a read-only or full disk must not keep a unit from starting.
         unless([...damageCodes, 'EROFS', 'ENOSPC'], () => fs.lutimesSync(path, newer, newer));
       }
     },
@@ -251,7 +254,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
     /** Removes a file or a folder, and follows no link. */
     remove: (path: string): Promise<void> => removeTree(path, statOf(path)?.isDirectory() === true),
 
-    /** The loss of a link sets a file's ctime, which therefore says since when it is unused. */
+    /** Removes objects that no tree links to. Unlinking sets the ctime, which shows since when. */
     prune(folder: string, unusedMs: number, keptNames: ReadonlySet<string>): Promise<void> {
       const limit = unusedMs === 0 ? Infinity : Date.now() - unusedMs;
       return eachIn(folder, ({ name }) => {

@@ -8,16 +8,16 @@ export interface SpaceNeeded {
 }
 
 interface Claim {
-  /** Takes what has been written off the claim. @throws {FilesNoSpaceError} if others have filled the disk */
+  /** Deducts written data from the claim. @throws {FilesNoSpaceError} if the disk has filled up */
   use(written: SpaceNeeded): Promise<void>;
   release(): void;
 }
 
-/** This is the usual size of a block. It is added for each file and folder. */
+/** The estimated overhead of each file and folder, which is the usual size of a disk block. */
 const inodeBytes = 4_096;
 const checkEveryBytes = 16 * 1024 ** 2;
 
-/** Keeps transfers out of the disk's reserve. Of two that do not both fit, the first one is served. */
+/** Keeps transfers from using the disk's reserve. If two do not both fit, the first one wins. */
 export class DiskSpaceGuard {
   readonly #directory: string;
   readonly #reserveBytes: () => number;
@@ -28,7 +28,7 @@ export class DiskSpaceGuard {
     this.#reserveBytes = reserveBytes;
   }
 
-  /** @throws {FilesNoSpaceError} */
+  /** Reserves disk space for a transfer. @throws {FilesNoSpaceError} if too little is free */
   async claim(need: SpaceNeeded): Promise<Claim> {
     const left = { bytes: bytesFor(need), inodes: need.inodes };
     const earlier = { bytes: 0, inodes: 0 };

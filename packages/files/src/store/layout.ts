@@ -4,7 +4,7 @@ import { InvalidInputError } from '@muster/core';
 import { isDigest } from '@muster/core/files';
 import type { Digest, FileEntry } from '@muster/core/files';
 
-/** The paths in a store. */
+/** The paths of the folders and files in a tree store. */
 export class StoreLayout {
   readonly top: string;
   readonly trees: string;
@@ -18,7 +18,7 @@ export class StoreLayout {
     this.incoming = `${this.top}/incoming`;
   }
 
-  /** Returns the folder with `manifest` and `tree`. A tree without either counts as damaged. */
+  /** Returns a tree's folder, which has `manifest` and `tree`. If one is missing, it is damaged. */
   home(digest: Digest): string {
     if (isDigest(digest)) return `${this.trees}/${digest}`;
     throw new InvalidInputError(`${JSON.stringify(digest.slice(0, 80))} is not a digest`);
@@ -28,13 +28,13 @@ export class StoreLayout {
     return `${this.objects}/${objectName(file)}`;
   }
 
-  /** Returns a new name in `incoming`. */
+  /** Returns a new temporary path in `incoming`. */
   spare(): string {
     return `${this.incoming}/${randomUUID()}`;
   }
 }
 
-/** The size is a part of the name, so that a manifest with a wrong size finds no object. */
+/** Names a stored file by hash, size and mode. A manifest with a wrong size thus finds none. */
 export function objectName(file: FileEntry): string {
   return `${contentKey(file)}.${file.isExecutable ? 'x' : 'f'}`;
 }
@@ -43,7 +43,7 @@ export function contentKey({ sha256, size }: FileEntry): string {
   return `${sha256}.${size}`;
 }
 
-/** Returns the same content with the other mode. */
+/** Returns the same file entry with its executable bit flipped. */
 export function withOtherMode(file: FileEntry): FileEntry {
   return { ...file, isExecutable: !file.isExecutable };
 }

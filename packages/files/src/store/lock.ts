@@ -1,4 +1,4 @@
-/** A lock for many readers or one writer, who get it in the order in which they ask. */
+/** A lock for many readers or one writer, which is granted in the order of the requests. */
 export class ReadWriteLock {
   #lastWriter: Promise<unknown> = Promise.resolve();
   readonly #readers = new Set<Promise<unknown>>();

@@ -9,8 +9,9 @@ const hashBytes = 64;
 const pieceBytes = 64 * 1024;
 
 /**
- * A `TreeStore` for tests and the simulation. It keeps no contents: in its streams, a file is as many
- * zeros as its size, followed by its checksum. Like a disk, it can serve one musterd after the other.
+ * A `TreeStore` for tests and the simulation. It keeps no contents: in its streams, a file is as
+ * many zeros as its size, followed by its checksum. Like a disk, it can serve one musterd after the
+ * other.
  */
 export class MemoryTreeStore implements TreeStore {
   /** How many bytes of files it can hold. */
@@ -44,7 +45,7 @@ export class MemoryTreeStore implements TreeStore {
     return this.#trees.has(digest);
   }
 
-  /** Whether the tree is listed, and has no rot that is still to be noticed. */
+  /** Whether the tree is listed and intact, without even undetected corruption. */
   isWhole(digest: Digest): boolean {
     if (!this.has(digest) || this.#damaged.has(digest)) return false;
     return filesOf(this.#get(digest)).every(({ sha256 }) => !this.#objects.get(sha256)?.isRotten);
@@ -62,14 +63,14 @@ export class MemoryTreeStore implements TreeStore {
     this.#changed.call();
   }
 
-  /** Changes the first file of a tree. The store notices that only when it reads the file. */
+  /** Corrupts the first file of a tree. The store notices that only when it reads the file. */
   rot(digest: Digest): void {
     const [file] = filesOf(this.#get(digest));
     const object = file && this.#objects.get(file.sha256);
     if (object !== undefined) object.isRotten = true;
   }
 
-  /** Removes everything, as a person might. No listener is called. */
+  /** Removes everything without calling a listener, as if somebody had deleted the directory. */
   wipe(): void {
     for (const each of [this.#trees, this.#damaged, this.#objects]) each.clear();
   }
@@ -116,7 +117,7 @@ export class MemoryTreeStore implements TreeStore {
     for (const file of filesOf(this.#get(digest))) this.#check(file);
   }
 
-  /** These files have no times. */
+  /** Does nothing, because files in memory have no modification times. */
   async touchChanged(): Promise<void> {}
 
   async damaged(): Promise<readonly Digest[]> {
@@ -185,7 +186,7 @@ export class MemoryTreeStore implements TreeStore {
     this.#objects.set(sha256, { size, usedAt: this.#clock.monotonic(), isRotten: false });
   }
 
-  /** @returns false: the file is not whole, and all trees with it count as damaged */
+  /** Whether a file is intact. If not, all trees that contain it are marked as damaged. */
   #check({ sha256 }: FileEntry): boolean {
     if (this.#objects.get(sha256)?.isRotten === false) return true;
     this.#objects.delete(sha256);

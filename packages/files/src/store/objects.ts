@@ -14,15 +14,15 @@ import type { CorruptFile } from './read-files.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
 
 export interface MissingObjects {
-  /** The first file of each content that the store does not have. */
+  /** The files to download: one for each content that the store does not have. */
   readonly toFetch: readonly FileEntry[];
-  /** Files whose content the store has, or will have then, only with the other mode. */
+  /** The files to copy locally, as the store has or gets their content with the other mode. */
   readonly toCopy: readonly FileEntry[];
   /** Objects that have the wrong size. They count as missing. */
   readonly corruptFiles: readonly CorruptFile[];
 }
 
-/** The folder `objects`. A file enters it only when it is verified and synced. */
+/** The folder `objects`, which stores files by content. They enter it only verified and synced. */
 export class ObjectStore {
   readonly #disk: DiskWorker;
   readonly #layout: StoreLayout;
@@ -44,8 +44,8 @@ export class ObjectStore {
   }
 
   /**
-   * Cuts `content` into `files`, verifies them, and stores those that are kept.
-   * @param onWritten - is awaited after each call of the disk
+   * Splits `content` into `files`, verifies them, and stores those for which `isKept` is true.
+   * @param onWritten - is awaited after each batch that is written
    * @throws {FilesMismatchError}
    */
   async write(
@@ -84,7 +84,7 @@ export class ObjectStore {
             else offset += length;
           }
         } finally {
-          // The files before a wrong one are whole, and need not come again.
+          // The files before a mismatch are valid, and are stored so that a retry can skip them.
           if (parts.length > 0) await this.#disk.run('write', parts);
         }
       });
@@ -106,7 +106,7 @@ export class ObjectStore {
     }
   }
 
-  /** Makes new objects for `files` from the objects that `sourceOf` names. `onCorrupt` has to throw. */
+  /** Creates objects for `files` from those that `sourceOf` names. `onCorrupt` has to throw. */
   async copy(
     files: readonly FileEntry[],
     sourceOf: (file: FileEntry) => FileEntry,
@@ -123,7 +123,7 @@ export class ObjectStore {
     );
   }
 
-  /** Dates files as if they arrived now. All trees that share one see its new time. */
+  /** Sets the mtime of files as if they arrived now. This affects all trees that share them. */
   async touch(
     files: readonly FileEntry[],
     placeOf: (file: FileEntry) => Omit<MtimeUpdate, 'time'>,
@@ -139,7 +139,7 @@ export class ObjectStore {
     this.#times.forgetBefore(Date.now() / 1_000);
   }
 
-  /** Removes the objects that no tree has had for this time, except for the contents of `kept`. */
+  /** Removes the objects that no tree has used for `unusedMs`, except for those of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
     const names = new Set(
       kept.flatMap((file) => [objectName(file), objectName(withOtherMode(file))]),

@@ -7,7 +7,7 @@ import { Checksum } from '../stream/checksum.ts';
 export interface CorruptFile {
   readonly file: FileEntry;
   readonly path: string;
-  /** null: there is nothing at the path. */
+  /** The file's inode number, or null if there is nothing at the path. */
   readonly inode: bigint | null;
 }
 
@@ -18,9 +18,9 @@ interface FilePart {
 }
 
 /**
- * Returns the contents of stored files, one after the other, and hashes them.
- * @param onCorrupt - is called before the last bytes of such a file are returned. If it does not throw,
- *   the reading goes on, and the contents mean nothing.
+ * Yields the contents of stored files, one after the other, and verifies their hashes.
+ * @param onCorrupt - is called before the last bytes of a corrupt file are yielded. If it does not
+ *   throw, reading continues, but the yielded bytes are meaningless.
  */
 export async function* readVerifiedFiles(
   disk: DiskWorker,

@@ -31,9 +31,9 @@ import type { SpaceNeeded } from './disk-space-guard.ts';
 import { fileEntriesOf, listFolder, TreeFolder } from './trees.ts';
 
 interface TreeStoreOptions {
-  /** It is created with the first tree. */
+  /** The directory of the store, which is created with the first tree. */
   readonly directory: string;
-  /** This much has to stay free on its disk. */
+  /** Returns how many bytes have to stay free on the store's disk. */
   readonly reserveBytes: () => number;
   readonly log: Log;
 }
@@ -55,11 +55,11 @@ export function openTreeStore(
 class DiskTreeStore implements TreeStore {
   readonly #disk = new DiskWorker();
   /**
-   * Trees are built under the shared lock. Whatever removes a tree or an object has the exclusive
-   * one. Neither is held during the wait for a stream, so a stalled sender delays only its own add.
+   * Trees are built under the shared lock, and trees or objects are removed under the exclusive
+   * one. Neither is held while waiting for a stream, so a stalled sender delays only its own add.
    */
   readonly #lock = new ReadWriteLock();
-  /** The adds in progress. `prune` spares their files. */
+  /** The calls of `add` in progress, whose files `prune` must not remove. */
   readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
   readonly #closing = new AbortController();
   readonly #layout: StoreLayout;
@@ -69,7 +69,7 @@ class DiskTreeStore implements TreeStore {
   readonly #listeners: Listeners;
   readonly #log: Log;
   #cleared: Promise<void> | null = null;
-  /** The trees that were whole at the last look. */
+  /** The trees that were intact when they were last checked. */
   readonly #listed = new Set<Digest>();
 
   constructor({ directory, reserveBytes, log }: TreeStoreOptions) {
@@ -107,7 +107,7 @@ class DiskTreeStore implements TreeStore {
   async manifest(digest: Digest): Promise<Manifest | null> {
     if (!(await this.#isWhole(digest))) return null;
     const manifest = await this.#trees.readManifest(digest);
-    // The caller may be `mayRemove`, which must not wait for the lock.
+    // This takes no lock, because the caller may be `mayRemove`, which runs under the lock.
     if (manifest === null && (await this.#isWhole(digest))) await this.#markDamaged(digest);
     return manifest;
   }
@@ -204,7 +204,7 @@ class DiskTreeStore implements TreeStore {
     await this.#disk.stop();
   }
 
-  /** Repairs a damaged tree if this takes no file from elsewhere, as after a passing read error. */
+  /** Repairs a damaged tree if that needs no download, as after a transient read error. */
   async #repairLocally(digest: Digest, signal: AbortSignal): Promise<void> {
     const manifest = await this.#trees.readSuspect(digest);
     if (manifest === null) return;
@@ -216,7 +216,7 @@ class DiskTreeStore implements TreeStore {
 
   async #add(manifest: Manifest, open: Open, { signal, progress }: AddOptions): Promise<void> {
     await this.#clearOnce();
-    // A removal or a prune that began before this add does not know of it, and has to end first.
+    // Wait for any earlier removal or prune, which would not spare the files of this add.
     await abortable(this.#lock.shared(nothing), signal);
     const plan = await this.#plan(manifest, signal);
     if (plan === null) return progress?.(manifest.bytes);
@@ -268,7 +268,7 @@ class DiskTreeStore implements TreeStore {
     const files = selectedFiles(manifest, selection);
     const wanted = new Map(missing.map((file) => [contentKey(file), file]));
     const kept = new Set<FileEntry>();
-    // A file of the stream stands in for a missing one with the same content.
+    // A file in the stream can replace a missing one with the same content, whatever its mode.
     const arriving = files.map((file) => {
       const key = contentKey(file);
       const same = wanted.get(key);
@@ -278,7 +278,7 @@ class DiskTreeStore implements TreeStore {
       kept.add(standIn);
       return standIn;
     });
-    // The files that did come are kept, so that the next attempt asks for less.
+    // Files are kept even if the stream fails later, so that a retry requests fewer.
     const content = inflate(chunks, files, signal);
     await this.#objects.write(arriving, content, (file) => kept.has(file), onWritten);
     for (const { path } of wanted.values()) {
@@ -286,7 +286,7 @@ class DiskTreeStore implements TreeStore {
     }
   }
 
-  /** null: the tree is whole. */
+  /** Works out what has to be fetched and placed for a tree. Returns null if it is intact. */
   async #plan(manifest: Manifest, signal: AbortSignal): Promise<Plan | null> {
     if (await this.#isWhole(manifest.digest)) return null;
     let { entries } = manifest;
@@ -301,8 +301,8 @@ class DiskTreeStore implements TreeStore {
   }
 
   /**
-   * Takes rotten files out of use: their objects go, and all trees that have them are marked.
-   * @param found - a tree in which something is wrong or missing
+   * Removes the objects of corrupt files, and marks all trees that contain them as damaged.
+   * @param found - a tree in which something was found to be wrong or missing
    */
   async #quarantine(corruptFiles: readonly CorruptFile[], found: Manifest | null): Promise<void> {
     if (corruptFiles.length === 0 && found === null) return;
@@ -310,7 +310,7 @@ class DiskTreeStore implements TreeStore {
       for (const digest of await this.#trees.removeCorruptObjects(corruptFiles))
         await this.#markDamaged(digest);
       if (found === null || !(await this.#isWhole(found.digest))) return;
-      // A file that seemed to be missing may have been removed with its tree, and added again since.
+      // Check again under the lock: the tree may have been removed and added again meanwhile.
       if ((await this.#trees.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
     });
   }
@@ -341,7 +341,7 @@ class DiskTreeStore implements TreeStore {
 }
 
 function needOf(manifest: Manifest, { toFetch, toCopy, entries }: Plan): SpaceNeeded {
-  // A name takes about 100 bytes in its folder, and so does that of an object.
+  // Each directory entry takes about 100 bytes, in the tree as well as in `objects`.
   const names = (entries.length + toFetch.length) * 100;
   const others = entries.filter(({ type }) => type !== 'file').length;
   return {

@@ -11,7 +11,7 @@ import type { StoreLayout } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 
-/** The name of the manifest of a damaged tree. */
+/** The manifest of a damaged tree is renamed to this. */
 const suspect = 'manifest.suspect';
 
 type TreeState = 'whole' | 'damaged' | 'absent';
@@ -48,8 +48,8 @@ export class TreeFolder {
   }
 
   /**
-   * null: the manifest is missing or has rotted.
-   * @param isOfInterest - can spare the parsing, and then the result is null too
+   * Reads a tree's manifest. Returns null if it is missing or corrupt.
+   * @param isOfInterest - can return false to skip the parsing; the result is then null too
    */
   readManifest(
     digest: Digest,
@@ -58,7 +58,7 @@ export class TreeFolder {
     return this.#read(digest, 'manifest', isOfInterest);
   }
 
-  /** Returns the manifest that a damaged tree had. null: it is missing or has rotted. */
+  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
   readSuspect(digest: Digest): Promise<Manifest | null> {
     return this.#read(digest, suspect);
   }
@@ -80,7 +80,7 @@ export class TreeFolder {
     }
   }
 
-  /** Returns the paths that are missing or of another kind, and all paths below them. */
+  /** Returns the paths that are missing or have the wrong type, and all paths below them. */
   async misplaced(manifest: Manifest): Promise<Set<string>> {
     const home = this.#layout.home(manifest.digest);
     const wrong = new Set<string>();
@@ -114,7 +114,7 @@ export class TreeFolder {
     return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
   }
 
-  /** Removes the objects that have rotted, and returns the whole trees that have one of these files. */
+  /** Removes the objects of corrupt files, and returns the unmarked trees that link to them. */
   async removeCorruptObjects(corruptFiles: readonly CorruptFile[]): Promise<Digest[]> {
     const inodes = new Set(corruptFiles.flatMap(({ inode }) => inode ?? []));
     const hashes = new Set(corruptFiles.map(({ file }) => file.sha256));
@@ -151,8 +151,8 @@ export class TreeFolder {
   }
 
   /**
-   * Builds a tree from objects, or repairs it where it is.
-   * @param wrong - null for a new tree
+   * Builds a new tree from objects, or repairs a damaged one in place.
+   * @param wrong - the entries to repair, or null for a new tree
    * @param renew - has to make a new object for a file that cannot be linked
    */
   async build(
@@ -163,7 +163,7 @@ export class TreeFolder {
   ): Promise<void> {
     const [home, work] = [this.#layout.home(manifest.digest), this.#layout.spare()];
     const site = wrong === null ? work : home;
-    // A tree that lacks only its top would count as whole as soon as that is placed.
+    // Mark the tree first, or it would count as intact as soon as its root folder is placed.
     if (wrong?.[0]?.path === '') await this.markDamaged(manifest.digest);
     try {
       await this.#disk.run('place', [{ type: 'folder', path: work, target: '' }], null);
@@ -205,17 +205,17 @@ export class TreeFolder {
       return spare;
     } catch (error) {
       if (!hasErrorCode(error, 'ENOSPC', 'EDQUOT')) throw error;
-      // A full disk may have no room for a new name. A damaged tree can be deleted where it is.
+      // A full disk may have no room for the rename. The tree is then marked and deleted in place.
       await this.markDamaged(digest);
       return home;
     }
   }
 
-  /** Clears what a crash has left. Without leftovers it does not start the thread. */
+  /** Removes what a crash has left in `incoming`. Without leftovers, no worker is started. */
   async clearIncoming(): Promise<void> {
     for (const name of (await listFolder(this.#layout.incoming)) ?? []) {
       const [path, spare] = [`${this.#layout.incoming}/${name}`, this.#layout.spare()];
-      // If a second musterd is still building there, it must fail, and not publish half a tree.
+      // Rename first, so that a second musterd that builds there fails and publishes no half tree.
       const isMoved = await rename(path, spare).then(
         () => true,
         () => false,
@@ -247,7 +247,7 @@ export function fileEntriesOf(entries: readonly ManifestEntry[]): FileEntry[] {
   return entries.filter((entry) => entry.type === 'file');
 }
 
-/** null: there is no such folder. */
+/** Returns the names in a folder, or null if it does not exist. */
 export async function listFolder(folder: string): Promise<string[] | null> {
   try {
     return await readdir(folder);

@@ -1,7 +1,7 @@
 import { createHash, hash } from 'node:crypto';
 import type { Hash } from 'node:crypto';
 
-/** Hashes one file after the other. Most come in one piece, and need no costly `Hash` object. */
+/** Hashes one file after the other. Most arrive in one chunk, and need no costly `Hash` object. */
 export class Checksum {
   #begun: Hash | null = null;
 

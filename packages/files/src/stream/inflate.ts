@@ -4,8 +4,8 @@ import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
 
 /**
- * Returns the content in the chunks of a `FileStream`, and reads no more than `files` can need.
- * If the source fails, all that has come before is returned first, which a pipeline would drop.
+ * Decompresses the chunks of a `FileStream`, and reads no more than `files` can need. If the source
+ * fails, all earlier data is yielded first, which `pipeline` would drop.
  * @throws {FilesMismatchError} if the chunks are not gzip, or go on after its end
  */
 export async function* inflate(
@@ -49,7 +49,7 @@ export async function* inflate(
     yield* outputUntil(() => gunzip.readableEnded);
   } finally {
     gunzip.destroy();
-    // A source that has stalled would never answer, so nothing waits for this.
+    // This is not awaited, because a stalled source would never respond.
     source.return?.().catch(() => undefined);
   }
 }

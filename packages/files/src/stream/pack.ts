@@ -7,7 +7,7 @@ import { Checksum } from './checksum.ts';
 /** Returns the content of a file in pieces, which the caller may keep. */
 export type ReadContent = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** Each write to zlib is a trip to another thread, so small files are joined up to this size. */
+/** Each write to zlib goes through another thread, so small files are batched up to this size. */
 const batchBytes = 256 * 1024;
 const nothing = new Uint8Array();
 
@@ -25,7 +25,7 @@ export async function* packFiles(
 }
 
 export function gzipChunks(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  // An error destroys the gzip stream, and so reaches its reader.
+  // The callback can ignore errors: they destroy the gzip stream, and so reach its reader.
   return pipeline(content, createGzip({ level: 1, chunkSize: batchBytes }), () => undefined);
 }
 

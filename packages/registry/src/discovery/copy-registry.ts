@@ -26,14 +26,14 @@ interface CopyRegistryOptions extends StoreContext {
 const keysPerTxn = 100;
 const pageSize = 1000;
 const machinesPerStep = 32;
-/** A write that was given up may arrive late, so the keys are compared with the disk this often. */
+/** A timed-out write may still arrive, so the announced trees are checked again this often. */
 const recheckMs = 5 * 60_000;
 
-/** See `CopyRegistry`. */
+/** Records in etcd which trees this machine has, and finds other machines that have a tree. */
 export class StoreCopyRegistry implements CopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
-  /** The copies of this machine that etcd lists. null: that is not known. */
+  /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
   #announced: { lease: string; digests: string; until: number } | null = null;
 
   constructor(options: CopyRegistryOptions) {
@@ -61,7 +61,7 @@ export class StoreCopyRegistry implements CopyRegistry {
   }
 
   async keepers(digest: Digest): Promise<readonly TreeSource[]> {
-    // The watch may not have begun when the first unit asks for its files.
+    // This reads etcd directly, as the watch may not be running when the first unit needs files.
     const [stored] = await this.#read([this.#options.keys.keepers]);
     return this.#sources(recordOrNull(stored && parseKeepers(stored))?.machines ?? [], digest);
   }
@@ -106,7 +106,7 @@ export class StoreCopyRegistry implements CopyRegistry {
         else if (stored.lease === lease) missing.delete(stored.key);
       }
     }
-    // An etcd that is full still takes deletes, so these have their own transactions.
+    // A full etcd still accepts deletes, so they get transactions of their own.
     for (const success of [
       ...inChunks(stale.map(remove), keysPerTxn),
       ...inChunks(
@@ -161,7 +161,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     return succeeded;
   }
 
-  /** A clone with this machine's id, or another cluster's etcd, must not get its writes. */
+  /** Returns compares that block a write if a clone has this machine's id, or etcd was replaced. */
   #isOwner(lease: string | null): Compare[] {
     const { identity, keys, machineId } = this.#options;
     return [identity.fence(), { target: 'lease', key: keys.machine(machineId), equals: lease }];

@@ -27,7 +27,7 @@ interface CredentialRegistryOptions {
 
 const slots = ['a', 'b'] as const;
 
-/** Values are stored in base64. The largest one then still fits into a request to etcd. */
+/** Reads and writes credentials. Values are in base64, so the largest still fits into a request. */
 export class StoreCredentialRegistry implements CredentialRegistry {
   readonly #options: CredentialRegistryOptions;
 
@@ -74,7 +74,8 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const record = encodeCredential(write, nonce);
     const expect = new Map([[key, previous?.modRevision ?? 0]]);
     const slot = formerSlotOf(write);
-    // Two values may not fit into one request. No record points to this slot before the second write.
+    // The former value is written first, because two values may not fit into one request. No record
+    // points to its slot until the second write.
     if (slot !== undefined && typeof former === 'object') {
       const ops = [put(this.#formerKey(name, slot), base64(former))];
       const kept = await this.#options.write({ expect, ops, nonce: null }, write.restartsUnits);
@@ -102,7 +103,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     return result.type === 'written' ? result.revision : null;
   }
 
-  /** No credential's name begins with a dot, so no unit can load this value. */
+  /** Returns the key of a former value. No unit can load it, as no credential begins with a dot. */
   #formerKey(name: string, slot: string): string {
     return this.#options.keys.credentialValue(`.former-${slot}/${name}`);
   }
@@ -126,7 +127,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
   }
 }
 
-/** @param write - compares the leader's fence */
+/** Returns the leader's access to credentials. @param write - fails if the leadership was lost */
 export function leaderCredentials(
   { store, keys }: { readonly store: Store; readonly keys: Keys },
   write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,

@@ -17,15 +17,15 @@ interface DiscoveryViewOptions extends Omit<InformerOptions, 'ranges' | 'cluster
 }
 
 /**
- * A check for missed events makes etcd sort all addresses, and every machine checks. Each address
- * therefore puts the next check off by this time: 5,000 of them by 50 s.
+ * Checking for missed events makes etcd sort all addresses, and every machine checks. So each
+ * address delays the next check by this time: 5,000 addresses delay it by 50 s.
  */
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses, credentials, keepers and trees for one machine. It is apart from the agent's
- * watch, so that changes on other machines do not wake the agent. The hosts of routes have a watch of
- * their own, which only entry machines open.
+ * Watches all addresses, credentials, keepers and trees for one machine. It is separate from the
+ * agent's watch, so that changes on other machines do not wake the agent. The hosts of routes have
+ * a watch of their own, which only entry machines open.
  */
 export class DiscoveryView {
   readonly #addresses = new RecordSet<Address>();
@@ -36,7 +36,7 @@ export class DiscoveryView {
   readonly #acme = new RecordSet<AcmeAccount>();
   readonly addresses: WatchedRecords<Address>;
   readonly credentials: WatchedRecords<Credential>;
-  /** It has one record at most. */
+  /** Holds at most one record, which lists the keepers. */
   readonly keepers: WatchedRecords<Keepers>;
   readonly trees: WatchedRecords<Tree>;
   readonly routes: WatchedRecords<RouteHost>;
@@ -92,12 +92,12 @@ export class DiscoveryView {
 }
 
 interface LazyWatchOptions extends DiscoveryViewOptions, Pick<InformerOptions, 'apply'> {
-  /** Names the records in messages. */
+  /** Describes the watched records in error messages. */
   readonly subject: string;
   readonly checkDelayMs: () => number;
 }
 
-/** One watch of several ranges. It opens at the first use of any, and takes no more after that. */
+/** Watches several key ranges. The watch opens on first use; no range can be added after that. */
 class LazyWatch {
   readonly #options: LazyWatchOptions;
   readonly #ranges: KeyRange[];
@@ -169,14 +169,14 @@ class RecordSet<T> {
   readonly #records = new Map<string, T>();
   readonly #unreadable = new Set<string>();
   #snapshot: WatchedSnapshot<T> | null = null;
-  /** The first read is announced even if it finds no record. */
+  /** Starts as true, so that listeners hear of the first read even if it finds no record. */
   #hasChanged = true;
 
   get size(): number {
     return this.#records.size;
   }
 
-  /** @returns the problem of the record; null: it is valid or was removed */
+  /** Stores or removes a record. Returns the parse error if it is malformed, and otherwise null. */
   put(name: string, parsed: Parsed<T> | null): string | null {
     this.#snapshot = null;
     this.#hasChanged = true;

@@ -11,7 +11,7 @@ export function notifyRegistry(
   { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: Keys },
   write: (change: ConditionalWrite) => Promise<UnitWriteResult>,
 ): NotifyRegistry {
-  // No credential's name begins with a dot, so no unit can load this value.
+  // No credential's name begins with a dot, so no unit can load the secret URLs.
   const urlsKey = keys.credentialValue('.notify');
   const commit = async (change: ConditionalWrite): Promise<Revision | null> => {
     const result = await write(change);

@@ -16,22 +16,22 @@ interface ProxyRegistryOptions extends StoreContext {
 type OwnKeys = Map<string, Pick<StoredKey, 'value' | 'lease' | 'modRevision'>>;
 
 const keysPerTxn = 100;
-/** A write that was given up may arrive late, so an entry machine reads its keys this often. */
+/** A timed-out write may still arrive, so an entry machine rereads its keys this often. */
 const recheckMs = 60_000;
-/** An outage that has ended this machine's lease may have ended those of the entry machines too. */
+/** After an outage has ended this machine's lease, entry machines get this long to register too. */
 const othersReturnMs = 5000;
 
-/** See `ProxyRegistry`. */
+/** Publishes the state of this machine's proxy, and reads which local ports the proxies use. */
 export class StoreProxyRegistry implements ProxyRegistry {
   readonly routes: ProxyRegistry['routes'];
   readonly acme: ProxyRegistry['acme'];
   readonly #options: ProxyRegistryOptions;
-  /** Key → value, from the last call of `publish`. */
+  /** The keys and values that the last call of `publish` wants to have in etcd. */
   #wanted: ReadonlyMap<string, string> = new Map();
-  /** What etcd has of this entry machine. null: that is not known. */
+  /** Caches the keys of this entry machine in etcd. Null if they have to be read again. */
   #known: { stored: OwnKeys; lease: string; until: number } | null = null;
   readonly #writing = new Mutex();
-  /** Boot-clock ms before which a proxy may serve without having its records back. */
+  /** Until this monotonic time in ms, a running proxy may not have restored its records. */
   #doubtsUntil = -Infinity;
 
   constructor(options: ProxyRegistryOptions) {
@@ -61,7 +61,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
         const sorted = [...new Set(used)].toSorted((a, b) => a - b);
         wanted.set(keys.proxied(machineId, machine), JSON.stringify({ ports: sorted }));
       }
-      // The report is written last, so a proxy that has one has listed all its ports.
+      // The report is written last, so its presence means that all ports of the proxy are listed.
       wanted.set(keys.proxy(machineId), JSON.stringify(report));
     }
     this.#wanted = wanted;
@@ -118,7 +118,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
         ([key, value]) => stored.get(key)?.value !== value || stored.get(key)?.lease !== lease,
       )
       .map(([key, value]) => put(key, value, lease));
-    // An etcd that is full still takes deletes, so these have their own transactions.
+    // A full etcd still accepts deletes, so they get transactions of their own.
     for (const part of [...inChunks(removals, keysPerTxn), ...inChunks(puts, keysPerTxn)]) {
       await this.#commit(part, stored, lease);
     }
@@ -127,7 +127,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
 
   async #commit(success: readonly (Put | Delete)[], stored: OwnKeys, lease: string): Promise<void> {
     const { store, identity, keys, machineId } = this.#options;
-    // With the revisions, a write that arrives late cannot replace a newer one.
+    // Comparing the revisions keeps a delayed write from overwriting a newer one.
     const unchanged = success.map(({ key }) => ({
       target: 'mod' as const,
       key,

@@ -24,7 +24,7 @@ interface Text {
 }
 
 const maxDownloads = 32;
-/** Each conflict means that another writer has succeeded, so this many may write at once. */
+/** Each conflict means that another writer has succeeded, so this allows 50 concurrent writers. */
 const maxAttempts = 50;
 
 export class StoreTreeRegistry implements TreeRegistry {
@@ -78,7 +78,8 @@ export class StoreTreeRegistry implements TreeRegistry {
       const trees = digests.flatMap((digest) => treeIn(digest, found.get(keys.tree(digest))) ?? []);
       const safe = new Set(trees.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
       if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));
-      // A stored text keeps its trees by itself. So instances of one template do not contend.
+      // A stored unit file already protects its trees from removal. Only new files rewrite the tree
+      // records, so that the instances of one template do not conflict.
       const fresh = new Set(texts.flatMap((each) => (found.has(each.key) ? [] : each.digests)));
       const held = trees.filter(({ digest }) => fresh.has(digest));
       const nonce = newNonce();
@@ -96,19 +97,19 @@ export class StoreTreeRegistry implements TreeRegistry {
   }
 }
 
-/** A record that does not parse counts as none, so that the next upload replaces it. */
+/** Parses a tree's record. A malformed one counts as missing, so the next upload replaces it. */
 function treeIn(digest: Digest, stored: StoredKey | undefined): Tree | null {
   return recordOrNull(stored && parseTree(digest, stored));
 }
 
-/** Groups texts so that each group fits into one transaction with the records of its trees. */
+/** Groups unit files so that each group fits into one transaction with the records of its trees. */
 function inTransactions(texts: readonly Text[]): Text[][] {
   const groups: { texts: Text[]; keys: Set<string>; bytes: number }[] = [];
   for (const each of texts) {
     const bytes = Buffer.byteLength(each.text);
     const keys = [each.key, ...each.digests];
     let group = groups.at(-1);
-    // The other half of the bytes is for the records, and one compare is the fence.
+    // Half of the bytes are reserved for the tree records, and one compare for the fence.
     if (
       group === undefined ||
       group.bytes + bytes > etcdTxnLimits.maxBytes / 2 ||

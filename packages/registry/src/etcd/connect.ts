@@ -13,11 +13,11 @@ export interface EtcdTls {
   readonly ca: Buffer;
   readonly cert?: Buffer;
   readonly key?: Buffer;
-  /** The DNS name that a member's certificate must have. Absent: the host of its endpoint. */
+  /** The DNS name that a member's certificate must have. Defaults to the endpoint's host. */
   readonly serverName?: string;
 }
 
-/** The deadline of a unary call. */
+/** The timeout of a gRPC call that is not a stream. */
 export const callDeadlineMs = 2000;
 
 /**
@@ -65,8 +65,8 @@ export function connect(endpoint: string, tls: EtcdTls | undefined, generation: 
 }
 
 /**
- * Hides errors from etcd3 for which it would drop the connection, with all other calls and watches.
- * One late answer is enough for that, and so is an etcd that is full.
+ * Hides those errors from etcd3 for which it would drop the connection, with all other calls and
+ * watches. A single timeout or a full etcd would be enough for that.
  */
 const keepConnection: IPolicy = {
   _altReturn: noop._altReturn,
@@ -99,9 +99,9 @@ export async function rejectAfter<T>(ms: number, call: Promise<T>): Promise<T> {
 }
 
 /**
- * Removes etcd3's listener from a new stream. It would answer an error by dropping the connection,
- * with all its calls and watches.
- * @throws {Error} etcd3 does not listen in the way known here.
+ * Removes etcd3's error listener from a new stream, because it would drop the connection with all
+ * its calls and watches.
+ * @throws {Error} if the stream does not have exactly that one listener
  */
 export function removeEtcd3ErrorListener(stream: object): void {
   if (!(stream instanceof Duplex) || stream.listenerCount('error') !== 1)

@@ -14,7 +14,7 @@ import {
   NoAnswerError,
 } from '../store/store.ts';
 
-/** A call has failed in a way that another attempt may not. `cause` is the error of etcd3. */
+/** A call has failed in a way that a retry may fix. `cause` is the error of etcd3. */
 export class TransportError extends Error {}
 
 /**
@@ -24,7 +24,7 @@ export class TransportError extends Error {}
 export function translateEtcdError(error: unknown, endpoints: string, doing: string): MusterError {
   const cause = { cause: error };
   const text = messageOf(error)
-    // gRPC appends this even if it has nothing to add.
+    // gRPC appends this label even if no note follows.
     .replace(/ ?Resolution note:\s*$/, '')
     .replace('No connection established. Last error: Error: ', '');
   if (error instanceof EtcdLeaseInvalidError) {
@@ -62,29 +62,24 @@ export function translateEtcdError(error: unknown, endpoints: string, doing: str
   }
   const message = `etcd at ${endpoints} did not ${doing}: ${text}`;
   const isRefusal = error instanceof GRPCGenericError || error instanceof EtcdError;
-  // A learner serves almost nothing, but the other members do. The cause of a missing answer would
-  // only repeat the message in the log.
+  // A learner refuses almost everything, so another member is tried as after a timeout. A
+  // `NoAnswerError` gets no `cause`, which would only repeat the message in the log.
   return isRefusal && !text.includes('not supported for learner')
     ? new StoreUnavailableError(message, cause)
     : new NoAnswerError(message);
 }
 
-/**
- * Whether etcd refused the user and not the request. etcd may report both as an invalid argument.
- */
+/** Whether the error is about authentication, which etcd may report as an invalid argument. */
 function isOfAuthentication(text: string): boolean {
   return /etcdserver: .*(user name|auth|permission denied)/.test(text);
 }
 
-/**
- * Whether users or roles of etcd changed during the call. The same call succeeds when it is
- * repeated.
- */
+/** Whether etcd's users or roles changed during the call. A retry then succeeds. */
 export function isAuthRevisionOutdated(error: unknown): boolean {
   return error instanceof Error && error.message.includes('revision of auth store is old');
 }
 
-/** gRPC passes on the code of the socket's error only in its message. */
+/** Searches the message, because gRPC does not pass on the socket's error code otherwise. */
 export function isConnectionRefused(error: unknown): boolean {
   return error instanceof Error && error.message.includes('ECONNREFUSED');
 }

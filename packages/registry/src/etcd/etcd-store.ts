@@ -18,20 +18,20 @@ export interface EtcdOptions {
 export interface EtcdStoreOptions extends EtcdOptions {
   /** The IP address of this machine. An endpoint with it is preferred to the others. */
   readonly ownAddress?: string | null;
-  /** A prefix of keys that this client may read. */
+  /** A key prefix that this client may read. Health checks of members read a key below it. */
   readonly prefix?: string;
-  /** Gets a line when another member is used. */
+  /** Receives a message when the store fails over to another member. */
   readonly log?: Log;
 }
 
-/** Calls on the connections of former options have ended after this time. */
+/** After `reconfigure`, the old connections stay open this long so that their calls can finish. */
 const retireMs = 5000;
 
-/** The store on a real etcd. The constructor does not connect yet. */
+/** Implements `Store` on a real etcd cluster. The constructor does not connect yet. */
 export class EtcdStore extends FailoverStore<MemberStore> {
   readonly members: MemberProbe;
   #options: EtcdStoreOptions;
-  /** Connections of former options, which may still have calls. */
+  /** The connections from before `reconfigure`, which may still have calls in flight. */
   readonly #retired = new Set<MemberStore>();
   #isClosed = false;
 
@@ -51,7 +51,7 @@ export class EtcdStore extends FailoverStore<MemberStore> {
     return this.#options.endpoints;
   }
 
-  /** Uses other members or certificates from now on. Open calls go on, and open watches fail. */
+  /** Switches to other endpoints or certificates. Pending calls continue, and open watches fail. */
   reconfigure(options: EtcdOptions): void {
     if (this.#isClosed) return;
     this.#options = { ...this.#options, ...options };
@@ -70,17 +70,17 @@ export class EtcdStore extends FailoverStore<MemberStore> {
     return connect(endpoint, this.#options.tls, -randomInt(1, 2 ** 32));
   }
 
-  /** Returns a store that asks only one member. The caller has to close it. */
+  /** Returns a store that talks to only one member. The caller has to close it. */
   at(endpoint: string): EtcdStore {
     return new EtcdStore({ ...this.#options, endpoints: [endpoint] });
   }
 
-  /** Makes a call that is no part of `Store`. @param doing - as for `translateEtcdError` */
+  /** Makes an etcd call that `Store` lacks. @param doing - as for `translateEtcdError` */
   request<T>(doing: string, call: (client: Etcd3) => Promise<T>): Promise<T> {
     return this.call((member) => member.request(doing, call));
   }
 
-  /** Makes one attempt at one member, which need not be among the endpoints. */
+  /** Sends a call without retries to one member, which need not be a configured endpoint. */
   async requestAt<T>(
     endpoint: string,
     doing: string,
@@ -112,7 +112,7 @@ function membersOf({
   ownAddress,
 }: EtcdStoreOptions): MemberConnections<MemberStore> {
   const title = endpoints.join(', ');
-  // Machines without a member begin with a random one, which spreads them over all members.
+  // Machines without a local member start with a random one, which spreads the load.
   const first = randomInt(Math.max(1, endpoints.length));
   const all = [...endpoints.slice(first), ...endpoints.slice(0, first)].map(
     (endpoint) => new MemberStore({ endpoint, tls, title }),

@@ -44,10 +44,10 @@ export function openEtcdWatch(options: EtcdWatchOptions): Watch {
 
 class EtcdWatch implements Watch {
   readonly #options: EtcdWatchOptions;
-  /** etcd's watch id → index of the watched range in `requests` */
+  /** Maps etcd's watch id to the index of the watched range in `requests`. */
   readonly #ranges = new Map<number, number>();
   /**
-   * index of a range → events of a transaction that is not complete yet. etcd splits a large
+   * Holds the events of an incomplete transaction, by the index of the range. etcd splits a large
    * response into fragments, and the next one may contain more events of the same transaction.
    */
   readonly #partial = new Map<number, readonly KeyEvent[]>();
@@ -145,7 +145,7 @@ class EtcdWatch implements Watch {
     const fresh = withBefore ? answer.events.map(markCreation) : answer.events;
     const events = [...(this.#partial.get(range) ?? []), ...fresh];
     const last = events.at(-1);
-    // The revision in the header may be newer than the events, so the last event counts.
+    // The revision in the header may be newer than the events, so that of the last event is used.
     const revision = last === undefined ? answer.revision : eventRevision(last);
     this.#partial.delete(range);
     if (!answer.isFragment) return listener.events(range, events, revision);
@@ -197,7 +197,7 @@ export const requireLeader: Interceptor = (options, nextCall) => {
   throw new Error('grpc-js made a call that an interceptor cannot return');
 };
 
-/** grpc-js accepts any call that it has created itself, but its types require its own class. */
+/** Narrows the type: grpc-js accepts any call that it has created, but its types demand a class. */
 function isIntercepting(call: object): call is ReturnType<Interceptor> {
   return 'start' in call && 'halfClose' in call;
 }

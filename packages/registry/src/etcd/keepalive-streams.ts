@@ -6,9 +6,9 @@ import type { Renewal } from '../store/store.ts';
 type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
 
 /**
- * Sends keepalives to one member of etcd. Opening a stream costs more than the keepalive, so one
- * that was answered is used again. A stream has one keepalive at a time: none waits behind another,
- * and a late answer cannot be taken for that of a later one.
+ * Sends lease keepalives to one member of etcd. Opening a stream costs more than a keepalive, so a
+ * stream is reused after a response. Each stream carries one keepalive at a time, so none is
+ * queued, and a late response cannot be mistaken for that of a later keepalive.
  */
 export class KeepaliveStreams {
   readonly #client: Etcd3;
@@ -38,7 +38,7 @@ export class KeepaliveStreams {
     }
   }
 
-  /** Keepalives that are under way go on. */
+  /** Closes the idle stream. Keepalives that are in flight continue. */
   close(): void {
     this.#isClosed = true;
     this.#takeIdle()?.close();

@@ -20,8 +20,7 @@ interface Calls {
  */
 export async function readLogPosition(member: Calls, key: string): Promise<LogPosition> {
   for (let attempt = 1; ; attempt += 1) {
-    // This read is linearizable: afterwards the member has applied everything that any client has
-    // read before.
+    // This read is linearizable, so the member has then applied all that any client has seen.
     const { header } = await member.kv.range({ key: Buffer.from(key), keys_only: true });
     const etcdCluster = header.cluster_id;
     const first = await statusOf(member);
@@ -31,7 +30,7 @@ export async function readLogPosition(member: Calls, key: string): Promise<LogPo
     if (members.size === 1) {
       return {
         etcdCluster,
-        // etcd may write between the requests, so each bound combines an earlier and a later answer.
+        // etcd may write between the requests, so each bound uses an earlier and a later response.
         atLeast: Number(first.raftAppliedIndex) - Number(second.header.revision),
         atMost: Number(second.raftIndex) - Number(first.header.revision),
       };
@@ -40,7 +39,7 @@ export async function readLogPosition(member: Calls, key: string): Promise<LogPo
   }
 }
 
-/** null: etcd does not support the call, or allows it only to the role root, as 3.5.28 to 31 do. */
+/** Returns null if etcd lacks the status call, or allows it only to root (3.5.28 to 31). */
 async function statusOf({ maintenance }: Calls): Promise<IStatusResponse | null> {
   try {
     return await maintenance.status();

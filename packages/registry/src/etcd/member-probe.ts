@@ -5,7 +5,7 @@ import { translateEtcdError } from './etcd-errors.ts';
 import { rejectAfter } from './connect.ts';
 
 const limitMs = 2000;
-/** A member that was silent has this long after the others to show that it is back. */
+/** After the others have responded, a previously unresponsive member gets this much longer. */
 const graceMs = 100;
 
 type Connect = (endpoint: string) => Etcd3;
@@ -19,14 +19,14 @@ interface MemberProbeOptions {
 }
 
 /**
- * Asks the members of a real etcd. Each call has clients of its own, because members may advertise
- * other URLs than the configured ones.
+ * Lists the members of etcd and checks which of them respond. Each call opens its own clients,
+ * because members may advertise other URLs than the configured ones.
  */
 export class MemberProbe implements StoreMembers {
   readonly #options: MemberProbeOptions;
   /** The ids of members that have not answered their last probe within `limitMs`. */
   readonly #silent = new Set<string>();
-  /** Negative, unlike those of the store's own connections. */
+  /** Is negative, so that probes share no gRPC connection with the store. */
   #generation = -1;
 
   constructor(options: MemberProbeOptions) {
@@ -47,8 +47,8 @@ export class MemberProbe implements StoreMembers {
   }
 
   /**
-   * A member that was silent the last time is asked too, but not waited for. If its answer comes
-   * late, it counts in the next probe.
+   * Checks which members respond. One that was unresponsive last time is asked too, but not waited
+   * for. If its response comes late, it counts in the next probe.
    */
   async probe(key: string): Promise<readonly EtcdMember[]> {
     const { connect, close } = this.#openClients();
@@ -58,7 +58,7 @@ export class MemberProbe implements StoreMembers {
       const members = await this.#list(connect);
       for (const id of this.#silent)
         if (!members.some(({ ID }) => ID === id)) this.#silent.delete(id);
-      // A member may advertise an address that is of no use here, so the id in the answer decides.
+      // An advertised URL may not reach its member from here, so responses are matched by id.
       const advertised = members.flatMap(({ clientURLs }) => clientURLs.filter(isRemoteUrl));
       const urls = [...new Set([...this.#options.endpoints(), ...advertised])];
       const answers = urls.map(async (url) => whoAnswers(connect(url), key));
@@ -78,7 +78,7 @@ export class MemberProbe implements StoreMembers {
     }
   }
 
-  /** Waits until one of the answers is that of the member, and notes whether it is silent. */
+  /** Waits until `end` for a response from this member, and records whether one came. */
   async #await(id: string, answers: readonly Promise<string>[], end: number): Promise<void> {
     const own = answers.map(async (answer) => {
       if ((await answer) !== id) throw new Error('another member has answered');
@@ -90,7 +90,7 @@ export class MemberProbe implements StoreMembers {
   }
 
   async #list(connect: Connect): Promise<readonly IMember[]> {
-    // etcd 3.4 ignores `linearizable`, and answers from what that member knows.
+    // etcd 3.4 ignores `linearizable`, and responds with the member's local view.
     const lists = this.#options
       .endpoints()
       .map(async (url) => connect(url).cluster.memberList({ linearizable: true }));
@@ -104,7 +104,7 @@ export class MemberProbe implements StoreMembers {
 
   #openClients(): { readonly connect: Connect; readonly close: () => void } {
     const clients = new Map<string, Etcd3>();
-    // An old attempt to connect would notice late that a member is back.
+    // A new connection avoids gRPC's backoff, which would notice late that a member is back.
     if (this.#silent.size > 0) this.#generation -= 1;
     const generation = this.#generation;
     return {
@@ -120,12 +120,12 @@ export class MemberProbe implements StoreMembers {
   }
 }
 
-/** Returns the member's id. It answers this read only when it has caught up with a leader. */
+/** Returns the id of the member behind a client. Fails unless it has caught up with a leader. */
 async function whoAnswers(client: Etcd3, key: string): Promise<string> {
   try {
     return (await client.kv.range({ key: Buffer.from(key), count_only: true })).header.member_id;
   } catch (error) {
-    // A learner refuses such reads.
+    // A learner refuses linearizable reads, so its status is checked instead.
     const { header, isLearner, leader } = await client.maintenance.status();
     if (isLearner && leader !== '0') return header.member_id;
     throw error;
@@ -133,8 +133,8 @@ async function whoAnswers(client: Etcd3, key: string): Promise<string> {
 }
 
 /**
- * Returns the hosts of a member's peer URLs. An etcd on a single machine often has `localhost`
- * there, which says nothing: it then runs where the configured endpoints lead.
+ * Returns the hosts of a member's peer URLs. An etcd on a single machine often has only `localhost`
+ * there; the hosts of the configured endpoints are then returned instead.
  */
 export function memberHosts(peerUrls: readonly string[], endpoints: readonly string[]): string[] {
   const remote = peerUrls.filter(isRemoteUrl);
@@ -150,7 +150,7 @@ export function hostOf(url: string): string {
   return bracketed ?? plain ?? 'localhost';
 }
 
-/** Writes an id as etcdctl does. */
+/** Formats a member id in hex, as etcdctl does. */
 export function formatMemberId(id: string): string {
   return BigInt(id).toString(16);
 }

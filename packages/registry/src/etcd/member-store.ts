@@ -25,7 +25,7 @@ import type {
 interface MemberStoreOptions {
   readonly endpoint: string;
   readonly tls: EtcdTls | undefined;
-  /** How errors name etcd. They reach a user only when no other member answers either. */
+  /** Names etcd in errors: all endpoints, as a user sees an error only if no member responds. */
   readonly title: string;
 }
 
@@ -33,12 +33,9 @@ interface Connection {
   readonly client: Etcd3;
   readonly keepalives: KeepaliveStreams;
   openWatches: number;
-  /**
-   * When the first call began that got no answer since the last answer. null: the last call was
-   * answered.
-   */
+  /** The start time of the first call without a response. Null if the last call got one. */
   unansweredSince: number | null;
-  /** The member has refused to connect. gRPC then fails all calls until its backoff is over. */
+  /** The member has refused the connection. gRPC then fails all calls until its backoff is over. */
   isRefused: boolean;
 }
 
@@ -48,10 +45,10 @@ interface Connection {
  */
 const deadlineSlackMs = 500;
 const watchOpenMs = 5000;
-/** A connection that gives no answer for this long is replaced. */
+/** A connection without any response for this long is replaced. */
 const maxSilenceMs = 5000;
 
-/** One member of a real etcd. It connects with the first call, and repeats none. */
+/** Talks to one member of a real etcd. It connects with the first call, and never retries. */
 export class MemberStore implements Member {
   readonly endpoint: string;
   readonly #options: MemberStoreOptions;
@@ -64,7 +61,7 @@ export class MemberStore implements Member {
     this.endpoint = options.endpoint;
   }
 
-  /** Makes a call that is no part of `Store`. @param doing - as for `translateEtcdError` */
+  /** Makes an etcd call that `Store` lacks. @param doing - as for `translateEtcdError` */
   request<T>(doing: string, call: (client: Etcd3) => Promise<T>, deadlineMs?: number): Promise<T> {
     return this.#call(doing, ({ client }) => call(client), deadlineMs);
   }
@@ -99,7 +96,7 @@ export class MemberStore implements Member {
   async revokeLease(lease: string): Promise<void> {
     await this.request('revoke a lease', (client) =>
       client.leaseClient.leaseRevoke({ ID: lease }).catch((error: unknown) => {
-        // The lease has already ended, perhaps through an earlier attempt whose answer was lost.
+        // The lease has already ended, perhaps through an earlier attempt whose response was lost.
         if (!String(error).includes('lease')) throw error;
       }),
     );
@@ -125,13 +122,12 @@ export class MemberStore implements Member {
         ...rangeRequestBounds(range),
         start_revision: from,
         prev_kv: withBefore,
-        // With previous values, the events of many revisions can exceed the maximum size of a
-        // message.
+        // With previous values, the events of many revisions can exceed the size of a message.
         fragment: withBefore,
       })),
       openWithinMs: watchOpenMs,
       translate: (error) => this.#translate(connection, error, 'keep a watch open'),
-      // gRPC does not notice a connection that was accepted but never answers.
+      // gRPC does not notice a connection that was accepted but never responds.
       onOpenTimeout: () => this.#drop(connection),
       onOpenChange: (isOpen) => {
         connection.openWatches += isOpen ? 1 : -1;
@@ -140,7 +136,7 @@ export class MemberStore implements Member {
     });
   }
 
-  /** Later calls fail. */
+  /** Closes the connection for good, so that later calls fail. */
   close(): Promise<void> {
     this.#isClosed = true;
     if (this.#connection !== null) disconnect(this.#connection);
@@ -148,13 +144,12 @@ export class MemberStore implements Member {
   }
 
   /**
-   * Returns the connection, or a new one after a refusal or `maxSilenceMs` without an answer. The
-   * kernel retries at growing intervals: after 30 s without a network it would notice the network up
-   * to 30 s late.
+   * Returns the connection, or a new one after a refusal or `maxSilenceMs` without a response. The
+   * kernel retransmits with backoff, so after an outage of 30 s it could take 30 s more to recover.
    */
   #connect(): Connection {
     const old = this.#connection;
-    // While a watch is open the connection works, and etcd itself does not answer.
+    // An open watch shows that the connection works, so reconnecting would not help.
     if (old?.openWatches === 0) {
       const now = performance.now();
       if (old.isRefused || now - (old.unansweredSince ?? now) >= maxSilenceMs) this.#drop(old);

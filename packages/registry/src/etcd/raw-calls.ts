@@ -10,7 +10,7 @@ interface Call {
 }
 
 class EncodedTxn implements ITxnRequest {
-  /** etcd3's type needs one of its fields. */
+  /** This unused field only satisfies etcd3's type, which needs at least one of its fields. */
   readonly success = [];
   readonly bytes: Uint8Array;
 
@@ -36,12 +36,12 @@ export function withRawMessages(call: Call): Call {
   };
 }
 
-/** @param client - one that uses `withRawMessages` */
+/** Sends a transaction. The client must have been created with `withRawMessages`. */
 export async function sendTxn(client: Etcd3, txn: Txn): Promise<TxnResult> {
   return decodeTxnResponse(rawResponseBytes(await client.kv.txn(new EncodedTxn(txn))));
 }
 
-/** Returns a response that etcd3's types describe as decoded. */
+/** Returns the bytes of a response, which etcd3's types wrongly describe as decoded. */
 export function rawResponseBytes(response: unknown): Buffer {
   if (Buffer.isBuffer(response)) return response;
   throw new Error('this version of grpc-js ignores callInvocationTransformer');

@@ -14,7 +14,7 @@ export interface WatchResponse {
   isCreated: boolean;
   isCanceled: boolean;
   cancelReason: string;
-  /** 0: the watch was not cancelled by a compaction. */
+  /** The revision of the compaction that canceled the watch, or 0 if there was none. */
   compactRevision: Revision;
   isFragment: boolean;
   /** Only events that came with a previous value have `before`. */
@@ -74,7 +74,7 @@ function readHeader(reader: Reader): Revision {
   return revision;
 }
 
-/** Adds the answer to `gets` if it is that of a get. */
+/** Decodes the result of one operation, and adds it to `gets` if the operation was a read. */
 function readResponseOp(reader: Reader, gets: RangePage[]): void {
   for (const end = readEnd(reader); reader.pos < end;) {
     const tag = reader.uint32();
@@ -135,7 +135,7 @@ function readKey(reader: Reader): StoredKey {
   return { key, value, createRevision, modRevision, lease };
 }
 
-/** Reads the length of a nested message. @returns the position after it */
+/** Reads the length of a nested message, and returns the position of its end. */
 function readEnd(reader: Reader): number {
   const end = reader.uint32() + reader.pos;
   if (end > reader.len) throw new RangeError('a message is cut off');

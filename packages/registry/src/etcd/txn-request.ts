@@ -2,11 +2,11 @@ import { Writer } from 'protobufjs/minimal.js';
 import type { Long } from 'protobufjs/minimal.js';
 import type { Compare, Delete, Get, Put, Txn } from '../store/store.ts';
 
-/** The tags of protobuf, for a field with a number and for one with a length. */
+/** Build the protobuf tags of a numeric field and of a length-delimited field. */
 const varint = (field: number): number => field << 3;
 const sized = (field: number): number => (field << 3) | 2;
 
-/** The value of `CompareTarget`, and the field with the expected number. */
+/** For each kind of compare, etcd's `CompareTarget` and the field with the expected value. */
 const targets = {
   create: { target: 1, field: 5 },
   mod: { target: 2, field: 6 },
@@ -24,7 +24,7 @@ export function encodeTxnRequest({ compare = [], success, failure = [] }: Txn): 
   return writer.finish();
 }
 
-/** The field `result` is left out, which means "equal". */
+/** Encodes a compare. Its field `result` is omitted, which means "equal". */
 function writeCompare(writer: Writer, compare: Compare): Writer {
   const { target, field } = targets[compare.target];
   writer.uint32(varint(2)).uint32(target).uint32(sized(3)).string(compare.key);
@@ -48,7 +48,7 @@ function writePut(writer: Writer, { key, value, lease, keepsLease }: Put): Write
   return lease === null ? writer : writer.uint32(varint(3)).int64(toLong(lease));
 }
 
-/** protobufjs would convert the digits in JavaScript, which takes longer than the rest of a put. */
+/** Converts a lease id with BigInt, as protobufjs would take longer than for the rest of a put. */
 function toLong(digits: string): Long {
   const value = BigInt(digits);
   return { low: Number(value & 0xffff_ffffn), high: Number(value >> 32n), unsigned: false };

@@ -8,7 +8,7 @@ import { WatchReader } from './watch-reader.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 const maxRetryMs = 2000;
-/** After this many keys the loop lets other work of the process run. */
+/** After this many keys, the stream yields to the event loop. */
 const keysPerTurn = 100;
 
 /**
@@ -24,7 +24,7 @@ export class ChangeStream {
   #failures = 0;
   #keysInTurn = 0;
 
-  /** @param end - null: the stream follows new changes and never ends */
+  /** Starts at revision `from`. If `end` is null, the stream follows new changes forever. */
   constructor(options: StoreContext, from: Revision, end: HistoryEnd | null) {
     this.#options = options;
     this.#next = from;
@@ -32,7 +32,7 @@ export class ChangeStream {
   }
 
   /**
-   * Ends when the signal aborts.
+   * Yields the changes until the end is reached or the signal aborts.
    * @throws {CompactedError} etcd has compacted the next changes.
    * @throws {StoreUntrustedError}
    */
@@ -57,8 +57,7 @@ export class ChangeStream {
     const { store, identity, keys, clock } = this.#options;
     const range = { range: keys.all, from: this.#next, withBefore: true };
     const opened = (revision: Revision): void => {
-      // The member lags behind, or the store was restored. `verify` reads the newest revision and
-      // finds out.
+      // The member lags behind, or the store was restored. `verify` finds out which.
       if (revision < this.#next - 1) identity.verify().catch((error) => reader.fail(error));
     };
     const reader = new WatchReader({ store, range, clock, opened });
@@ -93,13 +92,13 @@ export class ChangeStream {
     }
   }
 
-  /** null: the transaction is after the end. */
+  /** Decodes one transaction. Returns null if it lies beyond the end of the stream. */
   async #decode(events: readonly KeyEvent[]): Promise<ChangeBatch | null> {
     const { identity, keys } = this.#options;
     const [first] = events;
     const revision = first === undefined ? this.#next : eventRevision(first);
-    // Wiping the store removes the `cluster` record too. An event in the past proves nothing,
-    // because an operator may have accepted the store since. The current record decides.
+    // A change of the `cluster` record may be a wipe of the store. An operator may have accepted
+    // the store since that event, so the current record is checked.
     const isOfCluster = events.some((event) => keyOf(event) === keys.cluster);
     if (isOfCluster) await identity.verify();
     const batch = decodeTransaction(keys, revision, events);
@@ -109,10 +108,7 @@ export class ChangeStream {
     return batch;
   }
 
-  /**
-   * Reading events that have already arrived involves no waiting. This pauses the loop from time to
-   * time, so that other work of the process can run.
-   */
+  /** Yields to the event loop now and then, because reading buffered events never waits. */
   async #yieldIfDue(keys: number): Promise<void> {
     this.#keysInTurn += keys;
     if (this.#keysInTurn < keysPerTurn) return;

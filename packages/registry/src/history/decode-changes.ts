@@ -6,7 +6,7 @@ import type { KindName, Kinds } from '../records/kinds.ts';
 import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 
-/** The changes that follow from the table of kinds. */
+/** The type of a record's change, derived from the table in kinds.ts. */
 type KindChange = {
   [K in KindName]: Kinds[K] extends { hasEvents: true }
     ? KeyPathOf<K> & { index: number } & Record<'before' | 'after', RecordOf<Kinds[K]> | null>
@@ -27,9 +27,9 @@ export function splitTransactions(events: readonly KeyEvent[]): readonly KeyEven
 }
 
 /**
- * Decodes what one transaction did to the records. Kinds without events and keys of later
- * versions are left out. So is a change of a record that did not parse before.
- * @param events - with previous values
+ * Decodes what one transaction did to the records. It omits kinds without events, keys of later
+ * versions, and changes of records that did not parse before.
+ * @param events - must include the previous values
  * @throws {CompactedError} An event has no previous value, because etcd has compacted it.
  */
 export function decodeTransaction(
@@ -41,7 +41,7 @@ export function decodeTransaction(
   return { revision, changes };
 }
 
-/** null: history does not report this change. */
+/** Decodes one event. Returns null if the history does not report such a change. */
 function decode(keys: Keys, event: KeyEvent, index: number): RecordChange | null {
   if (event.before === undefined)
     throw new CompactedError('etcd has compacted the previous values');

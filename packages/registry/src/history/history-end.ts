@@ -7,7 +7,7 @@ interface HistoryEndFacts {
   readonly after: Revision;
   /** The newest revision when the reader was opened. */
   readonly until: Revision;
-  /** The last write of any key that exists at `until`, or `after` if that is later. */
+  /** The newest mod revision among the keys that exist at `until`, or `after` if that is later. */
   readonly base: Revision;
   /** How many fewer keys exist at `until` than at `base`. */
   readonly removed: number;
@@ -39,7 +39,7 @@ export class HistoryEnd {
     return this.#delivered >= until || (this.#delivered >= base && this.#removalsLeft === 0);
   }
 
-  /** @returns false: the transaction is after the end */
+  /** Counts a delivered transaction. Returns false if it lies beyond the end. */
   take(revision: Revision, events: readonly KeyEvent[]): boolean {
     const { base, until } = this.#facts;
     if (revision > until) return false;
@@ -53,7 +53,11 @@ export class HistoryEnd {
   }
 }
 
-/** @throws {CompactedError} @throws {StoreUnavailableError} */
+/**
+ * Reads the key counts that tell when a reader has all changes from `after` to `until`.
+ * @throws {CompactedError}
+ * @throws {StoreUnavailableError}
+ */
 export async function findHistoryEnd(
   store: Store,
   range: KeyRange,

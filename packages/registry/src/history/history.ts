@@ -38,8 +38,7 @@ export class StoreHistory implements History {
     }
     const { store, keys } = this.#options;
     try {
-      // This read fails at once if the revision has been compacted. A watch would report that only
-      // later.
+      // This read fails at once if the revision is compacted. A watch would report that later.
       const revision = Math.max(1, after);
       await store.txn({ success: [get(oneKey(keys.cluster), { revision })] });
       const end = follow ? null : await findHistoryEnd(store, keys.all, { after, until });

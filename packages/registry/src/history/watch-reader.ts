@@ -33,7 +33,7 @@ export class WatchReader {
   readonly #closing = new AbortController();
   readonly #waiting: WatchedEvents[] = [];
   #size = 0;
-  /** Aborts when the reader continues. null: the watch is not paused. */
+  /** Aborts when the reader has caught up. Null if the watch is not paused. */
   #pause: AbortController | null = null;
   #isStalled = false;
   #failure: Error | null = null;

@@ -13,7 +13,7 @@ import { recordOrNull } from '../records/kind.ts';
 export interface Candidate {
   readonly machine: string;
   readonly apiUrl: string | null;
-  /** Time to live of the leader's lease. Default 3; etcd's minimum is about 2. */
+  /** The TTL of the leader's lease. The default is 3, and etcd's minimum is about 2. */
   readonly ttlSeconds?: number;
 }
 
@@ -25,7 +25,7 @@ interface CampaignOptions extends StoreContext {
 
 const defaultTtlSeconds = 3;
 const maxRetryMs = 2000;
-/** The watch reports when the leader is gone. The poll helps if the watch misses that. */
+/** A candidate also polls the `leader` key this often, in case its watch misses the removal. */
 const pollMs = 30_000;
 const untrustedRetryMs = 5000;
 
@@ -35,7 +35,7 @@ const untrustedRetryMs = 5000;
  */
 export class StoreCampaign implements Campaign {
   readonly #options: CampaignOptions;
-  /** The lease of this candidate's last attempt or leadership, which is over. */
+  /** The lease of this candidate's previous attempt or leadership, which has ended. */
   #formerLease: string | null = null;
 
   constructor(options: CampaignOptions) {
@@ -73,14 +73,14 @@ export class StoreCampaign implements Campaign {
     return null;
   }
 
-  /** null: another candidate leads or led, and the caller has to try again. */
+  /** Tries once to become leader. Returns null if the caller has to try again. */
   async #attempt(signal: AbortSignal): Promise<Leadership | null> {
     const { store, keys, identity } = this.#options;
     await identity.verify();
     const { gets, revision } = await store.txn({ success: [get(oneKey(keys.leader))] });
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
-      // An election of etcd can delay renewals until this candidate gives up, and extends the lease.
+      // The key may be on a lease that this candidate has given up but an etcd election extended.
       const isOwn = present.lease !== null && present.lease === this.#formerLease;
       if (isOwn) await store.revokeLease(present.lease);
       else await this.#waitWhileLed(present, revision, signal);
@@ -106,7 +106,7 @@ export class StoreCampaign implements Campaign {
       failure: [read],
     });
     const stored = taken.gets[0]?.keys[0];
-    // An attempt whose answer was lost may have been applied.
+    // An attempt whose response was lost may have been applied.
     const isOurs = taken.succeeded || stored?.value.includes(nonce) === true;
     if (!isOurs) {
       await store.revokeLease(lease);
@@ -143,7 +143,7 @@ export class StoreCampaign implements Campaign {
       events: (_, events) => {
         if (events.some(({ type }) => type === 'delete')) wake();
       },
-      // The next attempt finds out whether the store answers.
+      // If the watch fails, the next attempt finds out whether etcd is reachable.
       failed: wake,
     });
     await sleepUntilAborted(clock, pollMs, [signal, gone.signal]);
@@ -151,7 +151,7 @@ export class StoreCampaign implements Campaign {
   }
 }
 
-/** See `Registry.leader`. */
+/** Returns the current leader, or null if there is none or its record does not parse. */
 export async function readLeader(store: Store, keys: Keys): Promise<Leader | null> {
   const { gets } = await store.txn({ success: [get(oneKey(keys.leader))] });
   const stored = gets[0]?.keys[0];

@@ -16,7 +16,7 @@ import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 
-/** @param write - makes a write that compares the leader's fence */
+/** Returns the leader's storage for TLS certificates. `write` fails if the leadership was lost. */
 export function certificateStore(
   { store, keys }: { readonly store: Store; readonly keys: Keys },
   write: (change: ConditionalWrite) => Promise<CommitResult>,
@@ -37,7 +37,7 @@ export function certificateStore(
     authority: (create) => readOrCreate(keys.routeAuthority, readRouteAuthority, create),
     accountKey: async (create) =>
       (await readOrCreate(keys.accountKey, readAccountKey, () => ({ key: create() }))).key,
-    // The account's record and the credential are not compared, so that damaged ones are replaced.
+    // The account and the certificate are written unconditionally, to replace damaged records.
     writeAccount: async (account) => {
       const ops = [put(keys.acme, encodeAcmeAccount(account))];
       await write({ expect: new Map(), ops, nonce: null });

@@ -62,19 +62,19 @@ interface LeadershipOptions {
   /** The record that was stored under the `leader` key at the election. */
   readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at'>;
   readonly ttlMs: number;
-  /** Boot-clock ms at which the lease was requested. */
+  /** The monotonic time in ms at which the lease was requested. */
   readonly renewedAt: number;
   /** Aborts when the registry is closed. This ends the leadership. */
   readonly closing: AbortSignal;
 }
 
-/** The leadership ends this part of its lease early, because etcd's clock may run faster. */
+/** The leadership ends early by this share of its lease, because etcd's clock may run faster. */
 const marginShare = 1 / 6;
 const retryMs = 250;
 
 /**
- * A leadership that was won. It ends by this process's own clock, because etcd may not be reachable
- * to report the end.
+ * Renews the leader's lease and makes its writes. The leadership expires by this process's own
+ * clock, because etcd may be unreachable and unable to report that.
  */
 export class StoreLeadership implements Leadership {
   readonly fence: Revision;
@@ -82,7 +82,7 @@ export class StoreLeadership implements Leadership {
   readonly credentials: Leadership['credentials'];
   readonly #options: LeadershipOptions;
   readonly #lost = new AbortController();
-  /** Boot-clock ms at which the last answered renewal was sent. */
+  /** The monotonic time in ms at which the last answered renewal was sent. */
   #renewedAt: number;
   readonly #writing = new Mutex();
 
@@ -325,7 +325,7 @@ export class StoreLeadership implements Leadership {
 
   async #write(changes: readonly ConditionalWrite[]): Promise<readonly WriteOutcome[]> {
     if (changes.length === 0) return [];
-    // After the process was stopped, the timer that ends the leadership may be late.
+    // If the process was suspended, the timer that ends the leadership may not have fired yet.
     if (!this.#isLeading()) return changes.map(() => ({ type: 'fenced' }));
     const { store, keys } = this.#options;
     return writeChanges({ store, fence: this.#compare(), auditKey: keys.audit, changes });
@@ -354,7 +354,7 @@ export class StoreLeadership implements Leadership {
     const { store, clock, lease, ttlMs, log } = this.#options;
     const { signal } = this.#lost;
     const everyMs = renewEveryMs(ttlMs);
-    // The lease counts from the request, so a late answer must not delay the next one.
+    // The TTL counts from the request, so a slow response must not delay the next renewal.
     const untilDueMs = (): number => Math.max(0, this.#renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();
     while (!signal.aborted) {

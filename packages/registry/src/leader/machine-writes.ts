@@ -29,8 +29,8 @@ export function machineTaskWrite(
 }
 
 /**
- * Ends a loss. The settings of a forgotten machine are removed with it, but only if the machine is
- * still absent.
+ * Returns the writes that remove a machine's `Loss` record. The settings of a forgotten machine are
+ * removed with it, but only if the machine is still absent.
  */
 export function endLossWrites(
   keys: Keys,

@@ -17,16 +17,15 @@ export function placementWrite(
 ): ConditionalWrite {
   const placement = withTimes(change.placement, at);
   const { unit, home, homeRevision, runs, whileChange } = change;
-  // The nonce begins with the leader's fence, so that the history shows which leader wrote the
-  // record.
+  // The nonce begins with the fence, so that the history shows which leader wrote the record.
   const nonce = `${fence}.${newNonce()}`;
   const key = keys.placement(unit);
   const ops: (Put | Delete)[] = [
-    // The home comes first, so that no part of a large change assigns the unit without it.
+    // A sticky unit's home comes first, so that no part of a split write assigns it without one.
     ...(home === undefined ? [] : [homeOperation(keys.home(unit), home, nonce)]),
     ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
-      // On Node 20, a new field after a spread takes ten times as long.
+      // `Object.assign` is used because a field after a spread is ten times slower on Node 20.
       const value = encodeAssignment(Object.assign({}, assignment, { at }), nonce);
       return put(keys.assignment(assignment.machine, unit), value);
     }),
@@ -63,7 +62,7 @@ function withTimes(
   return { ...placement, left: placement.left.map((each) => ({ at: Math.floor(at), ...each })) };
 }
 
-/** Returns the number of operations or of compares with the fence, whichever is larger. */
+/** Returns the number of operations or of compares (with the fence), whichever is larger. */
 export function txnOpCount({ expect, ops, audit }: ConditionalWrite): number {
   return Math.max(ops.length + (audit === undefined ? 0 : 1), expect.size + 1);
 }
@@ -107,7 +106,7 @@ function expectedWithout(
   return expected;
 }
 
-/** Removals come last, so that a name does not vanish between the parts of a large change. */
+/** Returns the writes for a unit's addresses. Removals come last, so its name always resolves. */
 export function addressWrites(keys: Keys, change: AddressChange): ConditionalWrite[] {
   const keyOn = (machine: string): string => keys.address(change.unit, machine);
   const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));

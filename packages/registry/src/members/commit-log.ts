@@ -24,7 +24,7 @@ export async function commitWholeLog(data: string): Promise<number> {
   const name = segments.at(-1) ?? '';
   const path = join(data, 'member/wal', name);
   const segment = await readFile(path);
-  // The name has the index of the first entry, and each segment begins with the state.
+  // The file name has the index of the first entry, and each segment begins with raft's state.
   let lastIndex = indexIn(name) - 1;
   let state = fieldsOf(new Uint8Array());
   let [end, crc] = [0, 0];
@@ -38,7 +38,7 @@ export async function commitWholeLog(data: string): Promise<number> {
     if (type === recordTypes.state) state = fieldsOf(record.bytes);
     end = start + length + paddingOf(length);
   }
-  // The state has the term, the vote and the committed index. The copy has no use for the vote.
+  // Raft's state has the term (1), the vote (2) and the committed index (3). The vote is dropped.
   const { 1: term = 0, 3: commit = 0 } = state.numbers;
   if (lastIndex > commit) {
     const next = Writer.create().uint32(8).uint64(term).uint32(24).uint64(lastIndex);
@@ -59,12 +59,12 @@ async function namesIn(directory: string, ending: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith(ending)).toSorted();
 }
 
-/** The names of segments and snapshots are two numbers in hex, of which the second is an index. */
+/** Returns the raft index in the name of a segment or snapshot: the second of two hex numbers. */
 function indexIn(name: string): number {
   return Number.parseInt(name.split('-')[1] ?? '', 16);
 }
 
-/** Returns the numbers of a message by their fields, and its only field of bytes. */
+/** Decodes a protobuf message into its numbers, indexed by field, and its only field of bytes. */
 function fieldsOf(message: Uint8Array): { numbers: number[]; bytes: Uint8Array } {
   const reader = Reader.create(message);
   const numbers: number[] = [];

@@ -9,7 +9,7 @@ import { RaftMembers } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
 import { TurnStore } from './turn-store.ts';
 
-/** A connection to etcd, with all that is needed to add machines and take them out. */
+/** A connection to etcd, with all that is needed to add and remove machines. */
 export interface EtcdAdmin {
   readonly store: EtcdStore;
   readonly roster: RosterStore;
@@ -19,11 +19,11 @@ export interface EtcdAdmin {
   readonly notices: NoticeRecords;
   readonly turns: TurnStore;
   readonly users: EtcdUsers;
-  /** @param endpoint - the client URL of a member */
+  /** Opens a reader for the data of the member with this client URL. */
   readonly dataAt: (endpoint: string) => MemberData;
 }
 
-/** Does not connect yet. The caller has to close `store`. */
+/** Creates the clients without connecting yet. The caller has to close `store`. */
 export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: string }): EtcdAdmin {
   const store = new EtcdStore(options);
   return {

@@ -5,28 +5,27 @@ import type { EtcdStore } from '../etcd/etcd-store.ts';
 
 const defragmentTimeoutMs = 10 * 60_000;
 
-/** What a member of etcd says about itself. It needs no majority for that. */
+/** The status that a member of etcd reports about itself, even without a quorum. */
 export interface MemberStatus {
-  /** As `RaftMember.id`. */
+  /** The member's id in decimal, as in `RaftMember.id`. */
   readonly id: string;
   readonly version: string;
   readonly isLearner: boolean;
-  /** The id of etcd's leader. null: the member knows of none. */
+  /** The id of etcd's leader. Null if the member knows of none. */
   readonly leader: string | null;
   /** The size of the database file, and the part of it that holds data. */
   readonly databaseBytes: number;
   readonly usedBytes: number;
-  /** The member knows of the alarm by which etcd refuses writes when a database is full. */
+  /** Whether the member reports the NOSPACE alarm, during which etcd refuses writes. */
   readonly hasQuotaAlarm: boolean;
   readonly revision: Revision;
-  /** The term and index of the last entry that it knows to be committed. */
+  /** The member's raft term, and the index of the last entry that it knows to be committed. */
   readonly raftTerm: number;
   readonly raftIndex: number;
 }
 
 /**
- * Makes the calls that are about one member of etcd, which is named by its client URL. They need
- * the role root.
+ * Makes maintenance calls to one member of etcd, given by its client URL. They need the role root.
  * @throws {StoreUnavailableError} from all methods
  */
 export class EtcdMaintenance {
@@ -54,9 +53,9 @@ export class EtcdMaintenance {
     };
   }
 
-  /** Shrinks the database file of a voter, which answers nothing meanwhile. */
+  /** Shrinks the database file of a voting member, which is unresponsive meanwhile. */
   async defragment(endpoint: string): Promise<void> {
-    // A connection of its own is not replaced when other calls get no answer.
+    // This needs its own connection, as the shared one is replaced when other calls time out.
     const store = this.#store.at(endpoint);
     const call = ({ maintenance }: Etcd3): Promise<unknown> =>
       maintenance.defragment({ deadline: Date.now() + defragmentTimeoutMs });
@@ -67,7 +66,7 @@ export class EtcdMaintenance {
     }
   }
 
-  /** Makes another voter etcd's leader, if this member leads. That saves an election. */
+  /** If this member is etcd's leader, transfers that role to `heir`, which avoids an election. */
   async resign(endpoint: string, heir: string): Promise<void> {
     const { id, leader } = await this.status(endpoint);
     if (leader !== id) return;
@@ -76,7 +75,7 @@ export class EtcdMaintenance {
     );
   }
 
-  /** Lets etcd take writes again. An alarm for corrupt data stays. */
+  /** Clears the NOSPACE alarm, so that etcd accepts writes again. An alarm for corruption stays. */
   async disarmQuotaAlarm(): Promise<void> {
     const { alarms } = await this.#store.request('list its alarms', ({ maintenance }) =>
       maintenance.alarm({ action: AlarmAction.Get, alarm: AlarmType.Nospace }),

@@ -24,27 +24,27 @@ export class EtcdUsers {
     this.#prefix = prefix;
   }
 
-  /** Turns access control on. The caller has to be a server already. */
+  /** Enables etcd's authentication. The caller must already have a server's user. */
   async enforce(): Promise<void> {
-    // etcd requires a user of this name. No certificate has it.
+    // etcd requires a user named root. No certificate has that name, so nobody can use it.
     await this.addServer('root');
     await this.#change((auth) => auth.authEnable());
   }
 
-  /** A server may do everything. */
+  /** Adds the user of a server, which gets the role root. */
   async addServer(name: string): Promise<void> {
     await this.#change((auth) => auth.roleAdd({ name: 'root' }), /already exists/);
     await this.#addUser(name, 'root');
   }
 
-  /** A worker may read the cluster's records, and write those about itself. */
+  /** Adds the user of a worker, which may read the cluster's records and write its own. */
   addWorker(name: string, machine: string): Promise<void> {
     return this.addWorkers(new Map([[name, machine]]));
   }
 
   /**
-   * All roles come before the first user, because etcd reads the rights of all users at each change.
-   * @param workers - the name of the user → the id of its machine
+   * Creates all roles before the first user, because etcd reloads all users' rights at each change.
+   * @param workers - maps each user name to the id of its machine
    */
   async addWorkers(workers: ReadonlyMap<string, string>): Promise<void> {
     for (const [name, machine] of workers) {
@@ -57,8 +57,8 @@ export class EtcdUsers {
   }
 
   /**
-   * Grants what the roles of these workers lack, if they exist. A complete role causes no write.
-   * @param workers - the name of the user → the id of its machine
+   * Grants missing permissions to the existing roles of these workers, and writes nothing else.
+   * @param workers - maps each user name to the id of its machine
    */
   async updateWorkers(workers: ReadonlyMap<string, string>): Promise<void> {
     if (workers.size === 0) return;
@@ -110,7 +110,7 @@ export class EtcdUsers {
     await this.#change((auth) => auth.userGrantRole({ user: name, role }));
   }
 
-  /** @param done - matches the error by which etcd says that this was done before */
+  /** Changes a user or role. An error that matches `done` means that this was done before. */
   async #change(call: (auth: Etcd3['auth']) => Promise<unknown>, done?: RegExp): Promise<void> {
     await this.#store.request('change its users', ({ auth }) =>
       call(auth).catch((error: unknown) => {

@@ -18,21 +18,21 @@ import { keysUnder, oneKey } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
 
 export interface EtcdSnapshot {
-  /** It counts the checksum at its end too. */
+  /** The size of the snapshot, including the checksum at its end. */
   readonly bytes: number;
-  /** etcd sends no faster than these are taken. Until the last one, it cannot defragment. */
+  /** etcd sends no faster than these are read, and cannot defragment until the last one. */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** A member answers nothing while it is defragmented. */
+/** This timeout is long, because a member does not respond while it is defragmented. */
 const silenceMs = 60_000;
 const checksumBytes = 32;
-/** A page of the largest unit files has to fit into one message. */
+/** Keys per page. A page of the largest unit files has to fit into one gRPC message. */
 const pageLimits = { values: 100, keys: 2000 };
 
 /**
- * Reads what one member of etcd has, which needs no majority and works on a learner. It has a
- * connection of its own, so that a snapshot delays no renewal of a lease. It needs the role root.
+ * Reads the local data of one member of etcd, which needs no quorum and works on a learner. It has
+ * its own connection, so that a snapshot delays no lease renewal. It needs the role root.
  * @throws {StoreUnavailableError} from all methods
  */
 export class MemberData {
@@ -49,7 +49,7 @@ export class MemberData {
     this.#keys = keysOf(prefix);
   }
 
-  /** Resolves when etcd has fixed the content of the snapshot. Later reads are at least as new. */
+  /** Starts a snapshot, and resolves once its content is fixed. Later reads are at least as new. */
   async snapshot(): Promise<EtcdSnapshot> {
     const doing = 'send a snapshot';
     const stream = await this.#ask(doing, this.#client.maintenance.snapshot());
@@ -69,7 +69,7 @@ export class MemberData {
     return { bytes: blob.length + Number(remaining) + checksumBytes, chunks: chunks() };
   }
 
-  /** Returns the id of the cluster, and its name for people. */
+  /** Returns the id and the human-readable name of the cluster. */
   async cluster(): Promise<{ readonly id: string; readonly name: string }> {
     const cluster = await this.#record(this.#keys.cluster, parseCluster);
     const authorities = await this.#record(this.#keys.authorities, parseAuthorities);
@@ -81,18 +81,18 @@ export class MemberData {
     return this.#record(this.#keys.restore, parseRestore);
   }
 
-  /** Returns a text that changes with each write or removal, except for reports of health. */
+  /** Returns a hash that changes with each write or removal, except for health reports. */
   async fingerprint(): Promise<string> {
     const hash = createHash('sha256');
     const health = `${this.#prefix}/roster/health/`;
-    // Without a slash, the range also has the authorities and the values of credentials.
+    // The prefix has no trailing slash, so the range includes CAs and credential values.
     for await (const { key, modRevision } of this.#read(keysUnder(this.#prefix), 'keys')) {
       if (!key.startsWith(health)) hash.update(`${modRevision} ${key}\n`);
     }
     return hash.digest('hex');
   }
 
-  /** Returns the trees that have a record. */
+  /** Returns the digests of all trees that have a record. */
   async trees(): Promise<Digest[]> {
     const digests: Digest[] = [];
     for await (const { key } of this.#read(this.#keys.range('tree'), 'keys')) {
@@ -103,8 +103,8 @@ export class MemberData {
   }
 
   /**
-   * Returns those of the trees that a stored text names, each with the units that have such a text,
-   * or that a machine is to run with one. It reads all texts and units, which is slow.
+   * Maps each of these trees that a stored unit file names to the units that have such a file, or
+   * are assigned with one. It reads all unit files and units, which is slow.
    */
   async usersOf(digests: readonly Digest[]): Promise<ReadonlyMap<Digest, ReadonlySet<string>>> {
     const users = new Map<Digest, Set<string>>();
@@ -129,7 +129,7 @@ export class MemberData {
     return users;
   }
 
-  /** It also ends a snapshot that was not read to its end. */
+  /** Closes the connection, and cancels any snapshot that was not read to its end. */
   close(): void {
     for (const cancel of this.#cancels.splice(0)) cancel();
     this.#client.close();
@@ -143,7 +143,7 @@ export class MemberData {
     throw new StoreUnavailableError(`etcd at ${this.#endpoint}: ${key} ${parsed.problem}`);
   }
 
-  /** The pages may be of different revisions. */
+  /** Reads a range page by page. The pages may come from different revisions. */
   async *#read(range: KeyRange, what: keyof typeof pageLimits): AsyncGenerator<StoredKey> {
     const options = { serializable: true, keys_only: what === 'keys', limit: pageLimits[what] };
     for (let rest: KeyRange | null = range; rest !== null;) {

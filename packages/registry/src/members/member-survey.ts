@@ -9,9 +9,9 @@ import { EtcdMaintenance } from './etcd-maintenance.ts';
 
 export interface AskedMember extends SeenMember {
   readonly name: string;
-  /** The host name or IP address at which the other members reach it. */
+  /** The host name or IP address at which the other members reach this one. */
   readonly host: string;
-  /** false: it was added, but has never run. */
+  /** False if the member was added, but has never run. */
   readonly hasStarted: boolean;
   readonly hasQuotaAlarm: boolean;
 }
@@ -20,7 +20,7 @@ type Answer = Pick<AskedMember, 'id' | 'hasLeader' | 'version' | 'databaseBytes'
 
 const noAnswer = { hasLeader: false, version: null, databaseBytes: null, hasQuotaAlarm: false };
 
-/** Asks each member of etcd how it is. Unlike `MemberProbe`, it needs no majority. */
+/** Asks each member of etcd for its status. Unlike `MemberProbe`, this needs no quorum. */
 export class MemberSurvey {
   readonly #store: EtcdStore;
   readonly #key: Buffer;
@@ -32,21 +32,21 @@ export class MemberSurvey {
   }
 
   /**
-   * Takes about two seconds if a member is silent. If none answers, it returns those that were
-   * listed last, which may be none.
+   * Returns all members with their status, which takes about two seconds if one is unresponsive. If
+   * none responds, it returns the last known list, which may be empty.
    * @throws {StoreUnavailableError} if etcd refuses this machine
    */
   async ask(): Promise<AskedMember[]> {
     const { endpoints } = this.#store;
     const lists = endpoints.map((url) => this.#list(url));
     const first = Promise.any(lists).catch(() => this.#listed);
-    // A member may advertise an address that is of no use here, so the id in an answer decides.
+    // An advertised URL may not reach its member from here, so responses are matched by id.
     const askOthers = async (): Promise<(Answer | null)[]> => {
       const urls = (await first).flatMap(({ clientURLs }) => clientURLs.filter(isRemoteUrl));
       return this.#askAll(urls.filter((url) => !endpoints.includes(url)));
     };
     const answers = (await Promise.all([this.#askAll(endpoints), askOthers()])).flat();
-    // A member without a leader may have an old list.
+    // A member without a leader may have a stale list, so that of one with a leader is preferred.
     const current = lists[answers.findIndex((answer) => answer?.hasLeader === true)];
     this.#listed = await (current?.catch(() => first) ?? first);
     return this.#listed.map(({ ID, name, isLearner, peerURLs, clientURLs }) => {
@@ -90,7 +90,7 @@ export class MemberSurvey {
     return { id: formatMemberId(status.id), hasLeader, version, databaseBytes, hasQuotaAlarm };
   }
 
-  /** etcd 3.5.28 to 31 show their status only to the role root, which workers lack. */
+  /** Checks a member with reads, because etcd 3.5.28 to 31 deny the status call to workers. */
   #read(url: string): Promise<Answer> {
     const range = { key: this.#key, serializable: true, count_only: true };
     return this.#store.requestAt(url, 'answer a read', async ({ kv }) => {

@@ -9,15 +9,15 @@ import { get, oneKey, put } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { recordOrNull } from '../records/kind.ts';
 
-/** Why machines may need a notice. */
+/** The reasons to send notices to absent machines: a restore, or a server's new address. */
 interface NoticeGrounds {
   readonly restore: Restore | null;
-  /** A server has changed its address at some time. */
+  /** Whether a server has ever changed its address. */
   readonly isAnnounced: boolean;
   readonly revision: Revision;
 }
 
-/** Reads what a server needs for notices. All methods throw as `Store.txn`. */
+/** Reads what a server needs to notify absent machines. All methods throw as `Store.txn` does. */
 export class NoticeRecords {
   readonly #store: Store;
   readonly #keys: Keys;
@@ -34,7 +34,7 @@ export class NoticeRecords {
     await this.#store.txn({ success: [put(this.#announcement, '{}')] });
   }
 
-  /** @throws {InvalidInputError} if the record of the restore cannot be parsed */
+  /** Reads the reasons for notices. @throws {InvalidInputError} if the restore record is damaged */
   async grounds(): Promise<NoticeGrounds> {
     const { gets, revision } = await this.#store.txn({
       success: [get(oneKey(this.#keys.restore)), get(oneKey(this.#announcement))],
@@ -48,7 +48,7 @@ export class NoticeRecords {
     return { restore: parsed?.record ?? null, isAnnounced, revision };
   }
 
-  /** Returns the machines that are present. */
+  /** Returns the machines that are registered now. */
   async machines(): Promise<readonly Machine[]> {
     const { gets } = await this.#store.txn({ success: [get(this.#keys.range('machine'))] });
     return (gets[0]?.keys ?? []).flatMap((stored) => {

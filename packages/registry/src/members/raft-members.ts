@@ -5,10 +5,10 @@ import type { EtcdStore } from '../etcd/etcd-store.ts';
 /** A member of etcd. */
 export interface RaftMember {
   readonly id: string;
-  /** The machine-id of its server. Absent: it has never started. */
+  /** The machine-id of the member's server. Absent if the member has never started. */
   readonly name?: string;
   readonly peerUrl: string;
-  /** null: it was added, but has never started. */
+  /** Null if the member was added, but has never started. */
   readonly clientUrl: string | null;
   /** A learner has a copy of the data, but no vote. */
   readonly isLearner: boolean;
@@ -59,13 +59,13 @@ export class RaftMembers {
   }
 
   async promote(id: string): Promise<void> {
-    // Another member would pass the request on without the user's name, and the leader refuse it.
+    // Only the leader is asked: a follower would forward this without the user name, and fail.
     await this.#ask(await this.#leader(), 'promote a member', ({ cluster }) =>
       cluster.memberPromote({ ID: id }),
     );
   }
 
-  /** If the member is etcd's leader, another one takes over first, which saves an election. */
+  /** Removes a member. If it is etcd's leader, another takes over first, to avoid an election. */
   async remove(id: string): Promise<void> {
     let leader = await this.#leader();
     const next = (await this.list()).find((member) => member.id !== id && !member.isLearner);

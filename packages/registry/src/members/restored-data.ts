@@ -15,14 +15,14 @@ import { get, oneKey, put, remove } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
 import { readAllPages } from '../view/read-pages.ts';
 
-/** What a restore has to know of the cluster in a backup. */
+/** What a restore has to know about the cluster in a backup. */
 export interface SavedCluster {
   readonly clusterId: string;
   readonly authorities: Authorities;
   readonly holders: readonly Holder[];
-  /** The machines that were present. */
+  /** The machines that were registered when the backup was made. */
   readonly machines: readonly Machine[];
-  /** The restore before this one. null: there was none. */
+  /** The previous restore, or null if there was none. */
   readonly restore: Restore | null;
   readonly trees: readonly Digest[];
   readonly counts: { readonly units: number; readonly credentials: number };
@@ -31,8 +31,8 @@ export interface SavedCluster {
 const pageKeys = 1000;
 
 /**
- * Reads and changes restored data. Its writes compare nothing, so they are only for an etcd to which
- * no musterd is connected. All methods need the role root, and throw as `Store.txn`.
+ * Reads and changes restored data. Its writes are unconditional, so they are only safe while no
+ * musterd is connected to this etcd. All methods need the role root, and throw as `Store.txn`.
  */
 export class RestoredData {
   readonly #store: EtcdStore;
@@ -53,9 +53,9 @@ export class RestoredData {
   }
 
   /**
+   * Reads the cluster. Returns null if the prefix has none that `musterctl init` has made.
    * @param revision - that of the backup, because later ones lack the machines whose leases have
-   *   ended. Absent: the newest.
-   * @returns null if the prefix has no cluster that `musterctl init` has made
+   *   expired. Defaults to the newest.
    */
   async read(revision?: Revision): Promise<SavedCluster | null> {
     const keys = this.#keys;
@@ -100,14 +100,14 @@ export class RestoredData {
     }
   }
 
-  /** Writes the record of the restore, and that of the certificates of its server. */
+  /** Writes the record of the restore, and the certificate record of the restoring server. */
   async record(restore: Omit<Restore, 'modRevision'>, server: Holder): Promise<void> {
     const keys = this.#keys;
     await this.#store.txn({
       success: [
         put(keys.restore, encodeRestore(restore)),
         put(keys.holder(server.name), encodeHolder(server, newNonce())),
-        // The backup may say that this machine is forgotten.
+        // The backup may mark this machine as lost and forgotten.
         remove(keys.loss(server.name)),
       ],
     });
@@ -125,12 +125,12 @@ function nameOf({ key }: StoredKey): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }
 
-/** musterd also passes over records that do not parse. */
+/** Returns the records that parse. The others are skipped, as a running musterd does. */
 function valid<T>(all: readonly Parsed<T>[]): T[] {
   return all.flatMap((each) => (each.type === 'parsed' ? [each.record] : []));
 }
 
-/** The message leaves out the problem, which could quote a part of a private key. */
+/** The error omits the parser's message, which could quote a part of a private key. */
 function required<T>({ key }: StoredKey, parsed: Parsed<T>): T {
   if (parsed.type === 'parsed') return parsed.record;
   throw new InvalidInputError(`the record ${key} does not parse; restore another backup`);

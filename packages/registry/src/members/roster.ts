@@ -14,33 +14,33 @@ export interface Server {
   readonly machine: string;
   readonly hostname: string;
   readonly address: string;
-  /** Its musterd has run, so it will start etcd when it is made a member. */
+  /** Whether its musterd has run, and will therefore start etcd once it is made a member. */
   readonly isReady: boolean;
-  /** A leader has reset `isReady`. If it stays so, the server is down, and not one that joins. */
+  /** Set when a leader resets `isReady`. It tells a server that is down from one that joins. */
   readonly wasReady?: true;
-  /** Machines connect to its etcd. This is true for voters that do not leave. */
+  /** Whether machines connect to this server's etcd. True for voters that are not leaving. */
   readonly isEndpoint: boolean;
-  /** The id of a member of etcd at this address whose data the machine does not have. */
+  /** The id of an etcd member at this address whose data the machine has lost, or null. */
   readonly lostMember: string | null;
 }
 
 /**
- * `drain` and `remove` ask the leader to move a machine's units away, and to take it out. In between,
- * a server says `stop`, so that no other server leaves at the same time.
+ * The steps of a machine that leaves: `drain` and `remove` ask the leader to move its units away
+ * and to take it out. In between, a server writes `stop`, so that no other server leaves too.
  */
 export type Departure = 'drain' | 'stop' | 'remove';
 
 /** The servers of a cluster that `musterctl init` has made, and the machines that leave it. */
 export interface Roster {
-  /** In the order in which they have joined. */
+  /** The servers, in the order in which they joined. */
   readonly servers: readonly Server[];
-  /** By machine-id. */
+  /** The current step of each machine that is leaving, by machine-id. */
   readonly departures: ReadonlyMap<string, Departure>;
-  /** The servers' reports by machine-id. An older musterd writes none. */
+  /** The servers' health reports by machine-id. An older musterd writes none. */
   readonly health: ReadonlyMap<string, ServerHealth>;
-  /** Absent: no server has the turn to maintain its member. */
+  /** Which server may restart or defragment its etcd now. Absent if none may. */
   readonly turn?: ServerTurn | undefined;
-  /** The revision at which `servers` was written; 0: never. */
+  /** The revision at which `servers` was written, or 0 if it never was. */
   readonly modRevision: Revision;
   /** The revision at which all this was read. */
   readonly revision: Revision;
@@ -67,7 +67,7 @@ export class RosterStore {
     this.#turnKey = keysOf(prefix).serverTurn;
   }
 
-  /** The result of the last `read`, for times without etcd. null: there was none. */
+  /** The result of the last `read`, for use while etcd is down. Null before the first read. */
   get lastRead(): Roster | null {
     return this.#lastRead;
   }
@@ -84,7 +84,7 @@ export class RosterStore {
       const parsed = parseRecord(value, (fields) =>
         fields.oneOf<Departure>('step', ['drain', 'stop', 'remove']),
       );
-      // Workers write these records, so a wrong one must not hold up the others.
+      // Workers write these records, so a malformed one is skipped and does not block the rest.
       if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
     }
     const servers = stored === undefined ? [] : parseServers(stored);
@@ -101,8 +101,8 @@ export class RosterStore {
   }
 
   /**
-   * Calls the listener at each change after `revision`, and when the watch breaks. Reports of health
-   * are left out, because every machine has such a watch.
+   * Calls the listener at each change after `revision`, and when the watch breaks. The frequent
+   * health reports are not watched, because every machine has such a watch.
    */
   watch(revision: Revision, listener: () => void): Watch {
     const all = keysUnder(`${this.#prefix}/roster/`);
@@ -131,7 +131,7 @@ export class RosterStore {
     return succeeded;
   }
 
-  /** @param change - is called again after a conflict */
+  /** Updates the list of servers. After a conflict, `change` is called again with a new read. */
   async changeServers(change: (roster: Roster) => readonly Server[]): Promise<readonly Server[]> {
     for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
       const roster = await this.read();
@@ -163,7 +163,7 @@ export class RosterStore {
     await this.#store.txn({ success: [remove(key)] });
   }
 
-  /** Makes a machine absent at once. etcd renews a lease even for a user that was removed. */
+  /** Revokes a machine's lease, because etcd renews it even for a user that was removed. */
   async endPresence(machine: string): Promise<void> {
     const key = keysOf(this.#prefix).machine(machine);
     const { gets } = await this.#store.txn({ success: [get(oneKey(key))] });
@@ -177,7 +177,7 @@ export class RosterStore {
       keysUnder(this.#prefix + end),
     );
     const { gets } = await this.#store.txn({ success: ranges.map((range) => get(range)) });
-    // Routes and their certificates stay, and need no `init`.
+    // The keys for the certificates of routes stay, because routes work without `init`.
     const { routeAuthority, accountKey } = keysOf(this.#prefix);
     for (const { key } of gets.flatMap(({ keys }) => keys)) {
       if (key === routeAuthority || key === accountKey) continue;

@@ -10,7 +10,7 @@ import type { Compare, Delete, Put, Store } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 import type { Roster } from './roster.ts';
 
-/** Writes the records of etcd's maintenance. All methods throw as `Store.txn`. */
+/** Stores whose turn it is to restart or defragment etcd. All methods throw as `Store.txn`. */
 export class TurnStore {
   readonly #store: Store;
   readonly #prefix: string;
@@ -23,8 +23,8 @@ export class TurnStore {
   }
 
   /**
-   * Gives a turn, unless the records from which it was decided have changed, or a server has begun
-   * to leave. It changes `last-cordon`, so that no step of a reboot is written that does not know it.
+   * Gives a server its turn, unless the records behind the decision have changed or a server is
+   * leaving. It changes `last-cordon`, so that a reboot step that was decided earlier fails.
    */
   async give(
     turn: Omit<ServerTurn, 'modRevision'>,
@@ -49,7 +49,7 @@ export class TurnStore {
     return succeeded || gets[0]?.keys[0]?.value === mark;
   }
 
-  /** Does nothing if this turn is over already, and neither does `fail`. */
+  /** Ends the turn. Like `fail`, this does nothing if the turn is already over. */
   end(turn: ServerTurn): Promise<void> {
     return this.#change(turn, remove(this.#keys.serverTurn));
   }
@@ -58,7 +58,7 @@ export class TurnStore {
     return this.#change(turn, put(this.#keys.serverTurn, encodeTurn({ ...turn, problem })));
   }
 
-  /** Returns when a server last disarmed etcd's quota alarm, in ms since the epoch. 0: never. */
+  /** Returns when a server last disarmed etcd's quota alarm, in ms since the epoch, or 0. */
   async disarmedAt(): Promise<number> {
     const range = oneKey(`${this.#prefix}/roster/disarmed`);
     const stored = (await this.#store.txn({ success: [get(range)] })).gets[0]?.keys[0];

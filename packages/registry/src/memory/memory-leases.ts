@@ -9,7 +9,7 @@ interface Lease {
    * it.
    */
   leftSeconds: number;
-  /** Boot-clock ms at which the lease ends. Used only with a clock. */
+  /** The monotonic time in ms at which the lease ends. Used only with a clock. */
   endsAt: number;
 }
 
@@ -34,7 +34,7 @@ export class MemoryLeases {
     return { lease, ttlSeconds };
   }
 
-  /** @returns the new time to live in seconds; 0: the lease does not exist */
+  /** Renews a lease. Returns its new TTL in seconds, or 0 if it does not exist. */
   renew(id: string): number {
     const lease = this.#leases.get(id);
     // An overdue lease cannot be renewed, even if it has not been removed yet.
@@ -43,7 +43,7 @@ export class MemoryLeases {
     return lease.ttlSeconds;
   }
 
-  /** Does what a new leader of etcd does. */
+  /** Starts a new raft term and extends all leases, as a newly elected leader of etcd does. */
   renewAll(extraMs: number): void {
     this.#raftTerm += 1;
     for (const lease of this.#leases.values()) this.#prolong(lease, extraMs);
@@ -58,7 +58,7 @@ export class MemoryLeases {
     return { leftSeconds, grantedSeconds: lease.ttlSeconds, raftTerm: this.#raftTerm };
   }
 
-  /** Leaves the leases of a machine one second, unless they are renewed. */
+  /** Makes the leases of a machine report one second left, until they are renewed. */
   runOut(owner: string): void {
     for (const lease of this.#leases.values()) if (lease.owner === owner) lease.leftSeconds = 1;
   }

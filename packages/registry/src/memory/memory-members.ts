@@ -1,11 +1,11 @@
 import type { EtcdMember } from '@muster/core';
 import type { MemberLocation, StoreMembers } from '../store/store.ts';
 
-/** The members that a store in memory reports. They have no effect on whether it answers. */
+/** The etcd members that a store in memory reports. They do not affect whether it responds. */
 export class MemoryMembers {
   list: readonly (EtcdMember & MemberLocation)[] = [];
 
-  /** @param answer - carries out a read, or fails during an outage */
+  /** Returns the members for one client. `answer` runs a read, or fails during an outage. */
   connect(answer: <T>(read: () => T) => Promise<T>): StoreMembers {
     return {
       locate: () => answer(() => this.list.map(({ id, hosts }) => ({ id, hosts }))),

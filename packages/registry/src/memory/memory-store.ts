@@ -35,8 +35,8 @@ interface MemoryStoreOptions {
   /** Leases end by this clock. Without a clock they last until a test ends them. */
   readonly clock?: Pick<Clock, 'monotonic'>;
   /**
-   * Called with each change before the caller gets its answer. `by` is the machine that made the
-   * change. null: a lease ended or a test wrote directly.
+   * Called with each change before the caller gets its response. `by` is the machine that made the
+   * change, or null if a lease expired or a test wrote directly.
    */
   readonly onCommit?: (events: readonly KeyEvent[], revision: Revision, by: string | null) => void;
 }
@@ -71,7 +71,7 @@ export class MemoryStore {
   #isDown = false;
   /** All commits, including compacted ones, which are no longer delivered. */
   #history: Commit[] = [];
-  /** The machine whose request is being carried out. */
+  /** The machine whose request is being executed, or null between requests. */
   #requester: string | null = null;
 
   constructor(options: MemoryStoreOptions = {}) {
@@ -125,7 +125,7 @@ export class MemoryStore {
     }
   }
 
-  /** Leaves every lease of this machine one second, unless it is renewed. */
+  /** Makes every lease of this machine report one second left, until it is renewed. */
   letLeaseRunOut(machine: string): void {
     this.#leases.runOut(machine);
   }
@@ -386,9 +386,8 @@ function commitsInRange({ range, from }: WatchRange, commits: readonly Commit[])
 }
 
 /**
- * Removes the previous value, as etcd does for compacted revisions.
- * @param wasAsked - the watch requested previous values: a new key still says that it did not exist
- * before
+ * Removes an event's previous value, as etcd does for compacted revisions. If the watch requested
+ * previous values, a new key still says that it did not exist before.
  */
 function withoutBefore(event: KeyEvent, wasRequested: boolean): KeyEvent {
   const { before, ...rest } = event;

@@ -7,7 +7,7 @@ import type { Store, StoredKey } from '../store/store.ts';
 /** The presence record that is stored under this machine's machine-id. */
 export interface StoredPresence {
   readonly stored: StoredKey;
-  /** null: the record does not parse. */
+  /** The parsed record, or null if it is malformed. */
   readonly record: PresenceRecord | null;
 }
 
@@ -15,7 +15,7 @@ interface DuplicateCheckOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** null: there is no record. */
+  /** The stored presence record, or null if there is none. */
   readonly present: StoredPresence | null;
   /** The boot id of this machine. */
   readonly bootId: string;
@@ -59,7 +59,7 @@ export async function detectDuplicateMachine(options: DuplicateCheckOptions): Pr
     if (!wasLeaseRenewed(before, left, passedMs)) continue;
     before = { leftSeconds: left.leftSeconds, at: clock.monotonic() };
     const { raftTerm = 0 } = left;
-    // A member that lags behind reports an earlier term.
+    // A lagging member reports an earlier raft term, so only a higher term restarts the count.
     if (renewed === null || raftTerm > renewed.raftTerm) renewed = { at: before.at, raftTerm };
     if (before.at - renewed.at > renewalDeadlineMs(ttlMs)) throw duplicate(key, other);
   }
@@ -68,7 +68,7 @@ export async function detectDuplicateMachine(options: DuplicateCheckOptions): Pr
 /**
  * Whether a lease has more time left than is possible without a renewal. Both values are whole
  * seconds, rounded down, so the number need not grow if the lease is renewed within a second.
- * @param passedMs - time from the answer with `before` to the request for `left`
+ * @param passedMs - time from the response with `before` to the request for `left`
  */
 export function wasLeaseRenewed(
   before: { readonly leftSeconds: number },

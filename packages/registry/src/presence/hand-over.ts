@@ -9,7 +9,7 @@ interface HandOverOptions {
   readonly store: Store;
   readonly keys: Keys;
   readonly clock: Clock;
-  /** This machine. */
+  /** The machine that is shutting down. */
   readonly machine: Pick<Machine, 'id' | 'hostname'>;
   /** The lease of the machine's records. */
   readonly lease: string;
@@ -49,6 +49,6 @@ export async function handOver({
     compare: [{ target: 'lease', key: keys.machine(id), equals: lease }],
     success: [remove(keys.machine(id)), ...(hasOthers === true ? [putLoss] : [])],
   });
-  // The states of the units are on this lease too.
+  // Revoking the lease also removes the states of this machine's units.
   await store.revokeLease(lease);
 }

@@ -5,7 +5,7 @@ import type { RegistrationContext } from './registration.ts';
 import { get, oneKey, put } from '../store/store.ts';
 import type { Renewal } from '../store/store.ts';
 
-/** The access of an exchange to the session of `Presence`. */
+/** Lets `LeaseExchange` read and change the session of `Presence`. */
 interface SessionAccess {
   readonly current: () => PresenceSession | null;
   readonly replace: (session: PresenceSession) => void;
@@ -13,8 +13,8 @@ interface SessionAccess {
 }
 
 /**
- * A paused leader of etcd takes the lease for expired after 6 s at the earliest. The election and
- * the next renewal need up to 4.5 s of that, so the probe must be short.
+ * A paused etcd leader considers the lease expired after 6 s at the earliest. The election and the
+ * next renewal take up to 4.5 s of that, so the probe of the members must be short.
  */
 const probeTimeoutMs = 1000;
 /** The agent writes its states again when the session changes, normally within this time. */
@@ -32,12 +32,12 @@ export class LeaseExchange {
   readonly #session: SessionAccess;
   /** The raft term in the last renewal. */
   #seenTerm = 0;
-  /** All members have answered in this raft term, so none of them is a former leader. */
+  /** All members have responded in this raft term, so none of them is a paused former leader. */
   #safeTerm = 0;
-  /** When the new lease was requested, as long as the presence may be on either of the two. */
+  /** When the new lease was requested. Infinity unless the presence may be on either lease. */
   #newLeaseAt = Infinity;
   #attempts = 0;
-  /** Boot-clock ms before which a failed exchange is not repeated. */
+  /** The monotonic time in ms before which a failed exchange is not repeated. */
   #retryAt = -Infinity;
   #running: Promise<void> = Promise.resolve();
 
@@ -46,7 +46,7 @@ export class LeaseExchange {
     this.#session = session;
   }
 
-  /** Takes note of an answered renewal. @returns whether `runIfDue` has to be called */
+  /** Records the raft term of a renewal, and returns whether `runIfDue` has to be called. */
   isDueAfter(session: PresenceSession, { raftTerm = 0 }: Renewal): boolean {
     this.#seenTerm = raftTerm;
     return this.#isDue(session);
@@ -60,7 +60,7 @@ export class LeaseExchange {
     return Math.min(sentAt, this.#newLeaseAt);
   }
 
-  /** Never rejects. If the presence was not moved, a later renewal makes it due again. */
+  /** Exchanges the lease if needed, and never rejects. After a failure, a later renewal retries. */
   runIfDue(options: RegisterOptions): Promise<void> {
     const session = this.#session.current();
     if (session === null || !this.#isDue(session)) return Promise.resolve();
@@ -70,7 +70,7 @@ export class LeaseExchange {
     return this.#running;
   }
 
-  /** Resolves when no exchange is under way. A new registration must not run beside one. */
+  /** Resolves when no exchange is running. A new registration must wait for that. */
   ended(): Promise<void> {
     return this.#running;
   }
@@ -94,7 +94,7 @@ export class LeaseExchange {
     const lease = await this.#movePresence(old, options);
     if (lease === null) return;
     log.info({ lease }, 'etcd has a new leader; this machine took a new lease');
-    // An agent that cannot reach systemd writes nothing, and its states would end with the lease.
+    // An agent that cannot reach systemd rewrites no states, so the remaining ones are moved here.
     await clock.sleep(republishMs, closing);
     await moveStatesToLease({ store, keys, machine: machineId, from: old.lease, to: lease });
   }
@@ -106,7 +106,7 @@ export class LeaseExchange {
     return members !== null && members.length > 0 && members.every(({ answers }) => answers);
   }
 
-  /** Replaces the session. @returns the new lease; null: something has changed meanwhile */
+  /** Moves the presence to a new lease and returns that, or null after a concurrent change. */
   async #movePresence(
     old: PresenceSession,
     { leaseStore }: RegisterOptions,
@@ -116,10 +116,10 @@ export class LeaseExchange {
     await identity.ensure();
     const sentAt = clock.monotonic();
     const { lease, raftTerm = 0 } = await store.grantLease(old.ttlMs / 1000);
-    // A registration must not resume the old lease, because the write below may arrive late.
+    // Save the new lease first: the write below may arrive late, so the old one is not resumed.
     await leaseStore.save({ leaseId: lease, bootId: facts().bootId, token: old.token, raftTerm });
     const { stored } = (await record.read()) ?? {};
-    // A lease that is this old would leave no time for its first renewal.
+    // A lease that was granted this long ago would leave no time for its first renewal.
     const isStale = clock.monotonic() - sentAt > old.ttlMs / 8;
     if (stored?.lease !== old.lease || isStale) return null;
     this.#newLeaseAt = sentAt;
@@ -130,7 +130,7 @@ export class LeaseExchange {
         success: [put(key, stored.value, lease)],
         failure: [get(oneKey(key))],
       });
-      // An attempt whose answer was lost may have been applied.
+      // An attempt whose response was lost may have been applied.
       const isMoved = succeeded || gets[0]?.keys[0]?.lease === lease;
       if (!isMoved || this.#session.current() !== old) return null;
       this.#session.replace({ ...old, lease, sentAt, raftTerm });

@@ -20,9 +20,9 @@ export class LeaseListeners implements Pick<AgentRegistry, 'onLease' | 'beforeLe
   }
 
   /**
-   * Announces a term that is over already, whatever the machine's own clock says of the last one.
-   * Units with `OnPartition=stop` end, and cannot start until there is a new term.
-   * @param now - boot-clock ms
+   * Announces an expired lease, even if this machine's clock still considers it valid. Units with
+   * `OnPartition=stop` then stop, and cannot start until there is a new lease.
+   * @param now - monotonic time in ms
    */
   notifyEnd(now: number, ttlMs: number): Promise<void> {
     return this.notifyBefore({ sentAt: now - ttlMs, ttlMs });

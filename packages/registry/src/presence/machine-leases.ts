@@ -3,7 +3,7 @@ import type { Keys } from '../records/keys.ts';
 import { get, inChunks, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-/** etcd's limit of operations in one transaction. The leases that one finds are read in parallel. */
+/** etcd's limit of operations per transaction. The leases of each batch are read in parallel. */
 const getsPerTxn = 128;
 
 /** Reads the leases of machines' presence records. Nothing is cached. */

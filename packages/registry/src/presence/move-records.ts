@@ -18,7 +18,7 @@ type StateMove = Omit<MoveRecordsOptions, 'value'>;
 const statesPerTxn = 60;
 
 /**
- * Moves a machine's presence, states, `copy/` keys and records of its proxy from one lease to another.
+ * Moves a machine's presence, states, `copy/` keys and proxy records to another lease.
  * @throws {StoreUnavailableError}
  * @throws {LeaseGoneError} The presence is on neither of the two leases.
  */
@@ -29,7 +29,7 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
   const moved = await store.txn({
     compare: [{ target: 'lease', key, equals: from }],
     success: [put(key, value, to), ...reads],
-    // If the answer to an earlier attempt was lost, the record is already on the new lease.
+    // If the response to an earlier attempt was lost, the record is already on the new lease.
     failure: [get({ key, end: null }), ...reads],
   });
   const isThere = moved.succeeded || moved.gets[0]?.keys[0]?.lease === to;
@@ -41,7 +41,7 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
   await moveAllStates(options, moved.gets.slice(-reads.length));
 }
 
-/** Moves those records of a machine that are still on the old lease. @throws {StoreUnavailableError} */
+/** Moves a machine's records that are still on the old lease. @throws {StoreUnavailableError} */
 export async function moveStatesToLease(options: StateMove): Promise<void> {
   const { gets } = await options.store.txn({ success: readLeased(options) });
   await moveAllStates(options, gets);
@@ -66,8 +66,7 @@ async function moveAllStates(options: StateMove, pages: readonly RangePage[]): P
 
 async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {
   await store.txn({
-    // A state that has changed since the read was written by another process. These states then
-    // stay on their lease.
+    // If another process has changed one of these states since the read, none of them is moved.
     compare: states.map(({ key, modRevision }) => ({
       target: 'mod' as const,
       key,

@@ -15,7 +15,7 @@ export interface RegisterOptions {
 
 export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
-  /** Returns no members if the store has none. */
+  /** Checks which members of etcd respond. Returns an empty list if the store has no members. */
   readonly probeMembers: EtcdMembers['probe'];
   readonly onRenewal?: RegistryObserver['leaseRenewal'];
 }
@@ -25,10 +25,10 @@ export interface PresenceSession {
   readonly lease: string;
   readonly token: string;
   readonly ttlMs: number;
-  /** Boot-clock ms at which this process requested the lease or renewed it for the first time. */
+  /** The monotonic time in ms at which this process requested or first renewed the lease. */
   readonly sentAt: number;
   /** Revision of the presence record when the session began. */
   readonly registeredAt: Revision;
-  /** etcd's raft term when the lease was granted. 0: the store does not report it. */
+  /** etcd's raft term when the lease was granted, or 0 if the store does not report it. */
   readonly raftTerm: number;
 }

@@ -11,10 +11,10 @@ interface OwnRecordOptions extends StoreContext {
 
 /** Reads and writes the presence record of this machine. */
 export class OwnPresenceRecord {
-  /** It is added to the facts in each write. null: the machine says nothing about its system. */
+  /** The state of the operating system, which each write includes. Null if none was reported. */
   system: MachineSystem | null = null;
   readonly #options: OwnRecordOptions;
-  /** Settles when the last `goDown` has its answer. */
+  /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
 
   constructor(options: OwnRecordOptions) {
@@ -26,7 +26,7 @@ export class OwnPresenceRecord {
     return encodePresence(system === null ? machine : { ...machine, system }, token);
   }
 
-  /** null: there is no record. */
+  /** Reads this machine's presence record. Returns null if there is none. */
   async read(): Promise<StoredPresence | null> {
     const { store, keys, machineId, log } = this.#options;
     const key = keys.machine(machineId);
@@ -40,10 +40,9 @@ export class OwnPresenceRecord {
   }
 
   /**
-   * Publishes these facts if the record belongs to the session. If they are already stored, nothing
-   * is written.
-   * @param seen - the stored record; null: it has to be read first
-   * @returns false: the record is not on the session's lease, or it has changed meanwhile
+   * Publishes these facts if the record belongs to the session, unless they are already stored.
+   * @param seen - the stored record, or null to have it read first
+   * @returns false if the record is not on the session's lease, or has changed meanwhile
    */
   async write(
     { lease, token }: { readonly lease: string; readonly token: string },
@@ -53,7 +52,7 @@ export class OwnPresenceRecord {
     const { store, keys, machineId, clock } = this.#options;
     const key = keys.machine(machineId);
     const present = seen ?? (await this.read());
-    // Otherwise this write could remove a `goesDown` whose answer is still on its way.
+    // Without this wait, the write could undo a `goesDown` whose response is still in flight.
     await this.#goingDown;
     const at = present?.record?.machine.at;
     const unchanged = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
@@ -62,17 +61,17 @@ export class OwnPresenceRecord {
     const { succeeded, gets } = await store.txn({
       compare: [
         { target: 'lease', key, equals: lease },
-        // An unanswered write may arrive after a later one. This compare then refuses it.
+        // A timed-out write may arrive after a later one. This compare then refuses it.
         { target: 'mod', key, equals: present?.stored.modRevision ?? 0 },
       ],
       success: [put(key, value, lease)],
       failure: [get(oneKey(key))],
     });
-    // An attempt whose answer was lost may have been applied.
+    // An attempt whose response was lost may have been applied.
     return succeeded || (gets[0]?.keys[0]?.value === value && gets[0].keys[0].lease === lease);
   }
 
-  /** See `SystemReporter.goDown`. */
+  /** Publishes that this machine is about to reboot. See `SystemReporter.goDown`. */
   goDown(
     session: () => PresenceSession | null,
     system: MachineSystem,
@@ -101,7 +100,7 @@ export class OwnPresenceRecord {
         { target: 'lease', key, equals: own.lease },
         { target: 'mod', key, equals: present.stored.modRevision },
       ],
-      // The watch of the assignments may lag behind.
+      // The assignments are read in the same transaction, because their watch may lag behind.
       success: [put(key, value, own.lease), get(keys.range('assignment', machineId))],
     });
     const hasNewUnit = gets[0]?.keys.some(({ createRevision }) => createRevision > permission);
@@ -128,14 +127,14 @@ export type PresenceFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShutti
 
 /** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
 export interface SystemReporter {
-  /** Writes in the background, until it succeeds. It may be called before the registration. */
+  /** Publishes in the background, with retries. It may be called before the registration. */
   report(system: MachineSystem): void;
   /**
-   * Publishes `system` with `goesDown`, in a transaction that requires the machine's maintenance
-   * record to be unchanged and the presence to belong to this process.
-   * @param permission - the mod revision of that record
-   * @returns false: the machine has to stay up, also if a unit was assigned after the permission
-   * @throws {StoreUnavailableError} It has to stay up as well.
+   * Announces a reboot by publishing `system` with `goesDown`. The transaction requires that the
+   * machine's maintenance record is unchanged and that the presence belongs to this process.
+   * @param permission - the mod revision of that maintenance record
+   * @returns false if the machine must not reboot, as when a unit was assigned after the permission
+   * @throws {StoreUnavailableError} The machine must not reboot then either.
    */
   goDown(system: MachineSystem, permission: Revision): Promise<boolean>;
 }

@@ -25,7 +25,7 @@ const maxRetryMs = 5000;
 /** How often the record is checked in case another process has changed it. */
 const checkIntervalMs = 30_000;
 const stopRetryMs = 250;
-/** musterd has 5 s to stop. */
+/** Limits retries while musterd stops, which may take only 5 s in all. */
 const stopTimeoutMs = 3000;
 
 /**
@@ -48,7 +48,7 @@ export class Presence {
   /** Aborts when the session ends, so that `#keepLease` continues with the next one at once. */
   #ended = new AbortController();
   #facts: MachineFacts | null = null;
-  /** When the machine began to shut down, ms since the epoch. null: it is not shutting down. */
+  /** When the machine began to shut down, ms since the epoch. Null if it is not shutting down. */
   #shutdownAt: number | null = null;
   #session: PresenceSession | null = null;
   #mustCheck = false;
@@ -83,17 +83,17 @@ export class Presence {
     };
   }
 
-  /** The id of the lease for this machine's records. null: the machine is not registered. */
+  /** The id of the lease for this machine's records. Null if the machine is not registered. */
   session(): string | null {
     return this.#session?.lease ?? null;
   }
 
-  /** The term of the last answered renewal. null: the machine is not registered. */
+  /** The start and TTL of the last successful renewal. Null if the machine is not registered. */
   lease(): LeaseTerm | null {
     return this.#session === null ? null : this.#term;
   }
 
-  /** Revision of the presence record when this session began. null: not registered. */
+  /** The revision of the presence record when this session began. Null if not registered. */
   registeredAt(): Revision | null {
     return this.#session?.registeredAt ?? null;
   }
@@ -137,7 +137,7 @@ export class Presence {
     return false;
   }
 
-  /** Makes the presence check soon whether the record still belongs to this machine. */
+  /** Triggers a check whether the presence record still belongs to this machine. */
   doubt(): void {
     this.#mustCheck = true;
     this.#checkNow.abort();
@@ -233,7 +233,7 @@ export class Presence {
       }
       const beganAt = clock.monotonic();
       const sentAt = await this.#renew(session);
-      // Counts from when the renewal was sent, so that a slow answer does not delay the next one.
+      // The pause counts from the request, so that a slow response does not delay the next one.
       const tookMs = clock.monotonic() - (sentAt ?? beganAt);
       const intervalMs = sentAt === null ? retryMs : renewEveryMs(session.ttlMs, this.isUrgent);
       const pauseMs = Math.max(0, intervalMs - tookMs);
@@ -256,14 +256,14 @@ export class Presence {
         await this.#exchange.runIfDue(options);
         if (!(await this.#checkRecord())) this.#mustCheck = true;
       }
-      // A failed check is repeated after a pause.
+      // A failed check is retried after a pause.
       if (this.#mustCheck) await clock.sleep(retryMs, signal);
     }
   }
 
   /**
-   * Sends one renewal. If the lease is gone, the session ends.
-   * @returns boot-clock ms at which the answered renewal was sent; null: no answer
+   * Sends one renewal, and ends the session if the lease is gone.
+   * @returns the monotonic time at which the answered renewal was sent, or null without a response
    */
   async #renew(session: PresenceSession): Promise<number | null> {
     const { store, clock, log, onRenewal } = this.#options;
@@ -287,7 +287,7 @@ export class Presence {
     }
   }
 
-  /** Checks the record and publishes changed facts. @returns false: this has to be repeated */
+  /** Checks the record and publishes changed facts. Returns false if a retry is needed. */
   async #checkRecord(): Promise<boolean> {
     const session = this.#session;
     if (session === null || this.#closing.signal.aborted) return true;
@@ -311,8 +311,8 @@ export class Presence {
   }
 
   /**
-   * The boot clock of a paused virtual machine stands still, so only etcd can say that the lease has
-   * ended. If the listeners fail here, the next registration calls them again.
+   * Ends the session and stops lease-bound units: a paused VM's clock stands still, so only etcd
+   * knows that the lease has ended. If a listener fails, the next registration calls it again.
    */
   async #loseLease(session: PresenceSession): Promise<void> {
     if (this.#session !== session) return;
@@ -333,7 +333,7 @@ export class Presence {
   /** Registers again, but never if another running machine has this machine-id. */
   async #registerAgain(options: RegisterOptions): Promise<void> {
     try {
-      // A call of `doubt` from now on leads to a check after the registration.
+      // Registering writes the record anyway, so only a later call of `doubt` needs a check.
       this.#mustCheck = false;
       await this.#registerWithRetries(options);
     } catch (error) {
@@ -360,7 +360,7 @@ export class Presence {
   }
 }
 
-/** Retries a call for as long as a stop of musterd can wait, as etcd may be electing or restarting. */
+/** Retries a call for as long as musterd's stop can wait, as etcd may be electing or restarting. */
 async function retryUnanswered<T>(clock: Clock, call: () => Promise<T>): Promise<T> {
   const { signal } = new AbortController();
   const beganAt = clock.monotonic();

@@ -14,7 +14,7 @@ export interface RegistrationContext extends PresenceOptions {
   readonly closing: AbortSignal;
 }
 
-/** Takes over the lease of an earlier process in this boot. null: that is not possible. */
+/** Takes over the lease of an earlier musterd in this boot. Returns null if that is impossible. */
 export async function resumeLease(
   parts: RegistrationContext,
   { leaseStore, ttlSeconds }: RegisterOptions,
@@ -44,7 +44,7 @@ export async function resumeLease(
   return session;
 }
 
-/** Registers on a new lease. null: the record has changed, and the caller has to try again. */
+/** Registers on a new lease. Returns null after a conflict, and the caller then has to retry. */
 export async function registerOnNewLease(
   parts: RegistrationContext,
   { leaseStore, ttlSeconds }: RegisterOptions,
@@ -54,8 +54,8 @@ export async function registerOnNewLease(
   const facts = parts.facts();
   const present = await parts.record.read();
   const { bootId } = facts;
-  // The machine has counted as absent, so its units may run elsewhere. The new lease must not save
-  // their old copies here.
+  // The machine has counted as absent, so its units may run elsewhere by now. Old copies with
+  // `OnPartition=stop` must be stopped before the new lease could keep them running.
   if (present?.record?.machine.bootId !== bootId) {
     await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
   }
@@ -76,10 +76,10 @@ export async function registerOnNewLease(
   await leaseStore
     .save({ leaseId: lease, bootId: facts.bootId, token, raftTerm })
     .catch((err: unknown) => {
-      // Only a registered machine can stop the unit that has filled its disks.
+      // Register even if the disk is full: only then can the unit that filled it be stopped.
       log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
     });
-  // After a graceful stop the lease was longer. Listeners need the new term before it applies.
+  // A graceful stop leaves a longer lease, so listeners must learn the new TTL before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);
   const record = { ...facts, at: clock.now() };
@@ -87,12 +87,12 @@ export async function registerOnNewLease(
     compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
     success: [
       put(key, parts.record.encode(record, token), lease),
-      // The machine is back, so a record of its loss is wrong, whoever wrote it.
+      // The machine is back, so any record that marks it as lost is removed.
       remove(keys.loss(machineId)),
     ],
     failure: [get(oneKey(key))],
   });
-  // An attempt whose answer was lost may have been applied.
+  // An attempt whose response was lost may have been applied.
   if (!succeeded && gets[0]?.keys[0]?.lease !== lease) {
     await store.revokeLease(lease);
     return null;

@@ -15,10 +15,7 @@ interface StateWriterOptions {
   readonly presence: Pick<Presence, 'session' | 'doubt'>;
 }
 
-/**
- * The last write of states by this process. The next one requires that no other write came after
- * it.
- */
+/** This process's last write of states. The next write fails if another came in between. */
 interface LastWrite {
   readonly lease: string;
   readonly revision: Revision;
@@ -27,22 +24,22 @@ interface LastWrite {
 const statesPerTxn = 100;
 
 /**
- * Writes the states of this machine in order. Each write changes the key `told/<machine>` and
- * compares the revision that the previous write left there. A write that was given up and arrives
- * late is therefore refused.
+ * Writes the unit states of this machine in order. Each write changes the key `told/<machine>` and
+ * compares the revision that the previous write left there. A write that timed out and arrives late
+ * is therefore refused.
  */
 export class StateWriter {
   readonly #options: StateWriterOptions;
-  /** null: the last write was not answered, or there was none yet. */
+  /** Null if the last write got no response, or if there was none yet. */
   #last: LastWrite | null = null;
-  /** The keys of the states that are known to be on the lease. Each sequence of writes has its own set. */
+  /** The state keys that are known to be on the lease. Each sequence of writes has its own set. */
   #leased = new Set<string>();
 
   constructor(options: StateWriterOptions) {
     this.#options = options;
   }
 
-  /** See `AgentRegistry.publishedUnits`. */
+  /** Returns the units that have a state of this machine in etcd. */
   async units(): Promise<readonly string[]> {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
@@ -55,12 +52,11 @@ export class StateWriter {
     });
   }
 
-  /** See `AgentRegistry.publishStates`. */
+  /** Writes the states of units, and removes those whose report is null. */
   async publish(reports: ReadonlyMap<string, StateReport | null>): Promise<void> {
     const { keys, machineId } = this.#options;
     const lease = this.#session();
-    // This write contains no states. After it, every earlier write has either arrived or will be
-    // refused.
+    // After this empty write, every earlier write has either arrived or will be refused.
     if (this.#last?.lease !== lease) await this.#startSequence(lease, []);
     const leased = this.#leased;
     const ops = [...reports].map(([unit, report]): Put | Delete => {
@@ -71,7 +67,7 @@ export class StateWriter {
     const added = ops.filter((op) => op.type === 'put' && !op.keepsLease).length;
     const maxAdded = maxPutsOnLease(leased.size + added);
     const size = added <= maxAdded ? statesPerTxn : Math.min(statesPerTxn, maxAdded);
-    // A full etcd applies the deletes of a write that fails.
+    // Deleted keys are forgotten first, as a full etcd still gets the deletes of a failed write.
     for (const { type, key } of ops) if (type === 'delete') leased.delete(key);
     for (const part of chunksFittingTxn(ops, size)) {
       await this.#write(lease, part);
@@ -93,13 +89,13 @@ export class StateWriter {
     try {
       return await this.#write(lease, reads);
     } catch (error) {
-      // The last write was answered, so there is no late write that has to be refused.
+      // A full etcd refuses the new sequence. The old one can go on if its last write was answered.
       if (!(error instanceof StoreFullError) || last?.lease !== lease) throw error;
       return this.#writeWhileFull(last, reads);
     }
   }
 
-  /** @returns the results of the reads among `ops` */
+  /** Sends one write of the sequence, and returns the results of the reads among `ops`. */
   async #write(lease: string, ops: readonly (Put | Delete | Get)[]): Promise<readonly RangePage[]> {
     const last = this.#last;
     this.#last = null;
@@ -107,7 +103,7 @@ export class StateWriter {
     const told = { keepsLease: last?.lease === lease, ...put(this.#key, value, lease) };
     try {
       const result = await this.#send(lease, last, [...ops, told]);
-      // An attempt whose answer was lost may have been applied.
+      // An attempt whose response was lost may have been applied.
       const found = result.succeeded ? undefined : result.gets[0]?.keys[0];
       if (!result.succeeded && found?.value !== value) throw this.#lostRecordError();
       this.#last = { lease, revision: found?.modRevision ?? result.revision };
@@ -148,7 +144,7 @@ export class StateWriter {
     const { store, keys, machineId } = this.#options;
     const follows = last === null ? null : { key: this.#key, equals: last.revision };
     const kept = ops.flatMap((op) => (op.type === 'put' && op.keepsLease ? op.key : []));
-    // For `told/<machine>`, the comparison of its revision also ensures its lease.
+    // `told/<machine>` needs no lease compare, because comparing its revision implies that.
     const leased = [keys.machine(machineId), ...kept.filter((key) => key !== this.#key)];
     try {
       return await store.txn({

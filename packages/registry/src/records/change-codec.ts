@@ -11,7 +11,7 @@ import type { StoredKey } from '../store/store.ts';
 
 export function encodeChange(change: ChangeContent, nonce: string): string {
   const { good, requests, failures, trials, forgiven } = change;
-  // Thousands of instances have the same file, whose hash is written once.
+  // Thousands of instances can share a unit file, so each hash is stored once with its units.
   const files = [...groupBy([...good], ([, hash]) => hash)].map(([hash, entries]) => {
     return { hash, units: entries.map(([unit]) => unit) };
   });
@@ -48,7 +48,7 @@ function readFailure(f: Fields): ChangeFailure {
     unit: f.text('unit'),
     machine: f.text('machine'),
     invocationId: f.textOrNull('invocationId'),
-    // A later version may write other codes.
+    // An unknown code from a later version is read as `failed`.
     code: changeFailureCodes.find((known) => known === code) ?? 'failed',
     reason: printable(f.text('reason')),
     rolledBack: f

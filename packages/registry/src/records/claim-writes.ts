@@ -12,13 +12,13 @@ interface Access {
   readonly write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>;
 }
 
-/** This leaves room for `last-claim`, and for the guard of the hold after a restore. */
+/** This reserves two operations: for `last-claim`, and for the check of a restore's hold. */
 const limits = { ...etcdTxnLimits, maxOps: etcdTxnLimits.maxOps - 2 };
 
 /**
- * Writes the records of hosts and then the changes, in one transaction if they fit. Each transaction
- * compares and changes `last-claim`, so no other claim comes between the decision and any of them.
- * A conflict ends it. That, or a crash, can leave records of unused hosts, which anybody may claim.
+ * Writes which project owns each route host, and then the changes, in one transaction if they fit.
+ * Each transaction compares and changes `last-claim`, so no other claim can interleave. A conflict
+ * or a crash stops halfway, and can leave records of unused hosts, which anybody may claim.
  * @returns one outcome for each change
  */
 export async function writeWithHostClaim(
@@ -35,7 +35,7 @@ export async function writeWithHostClaim(
     return recordWrite(keys.route(host), stored?.modRevision ?? 0, record, encodeRouteHost);
   });
   const batches = batchWrites([...hosts, ...changes], limits);
-  // No host is taken ahead for changes that will have a conflict.
+  // With several transactions, check first, so that no host is claimed for stale changes.
   if (hosts.length > 0 && batches.length > 1 && (await isOutdated(read, changes)))
     return changes.map(() => ({ type: 'conflict' }));
   const outcomes: WriteOutcome[] = [];
@@ -68,7 +68,7 @@ function together(
     expect: new Map(all.flatMap(({ expect }) => [...expect])),
     whileExists: batch.flatMap(({ whileExists = [] }) => whileExists),
     ops: [...new Map(all.flatMap(({ ops }) => ops.map((op) => [op.key, op] as const))).values()],
-    // After a lost answer, the next claim may have overwritten the mark already.
+    // Prefer the change's own nonce: after a lost response, `last-claim` may be overwritten.
     nonce: batch.at(-1)?.nonce ?? mark.nonce,
   };
 }

@@ -47,10 +47,10 @@ export interface ClusterRecord {
   readonly createRevision: Revision;
 }
 
-/** A presence record with the field that only this package uses. */
+/** A machine's presence record, with the token that only this package uses. */
 export interface PresenceRecord {
   readonly machine: Machine;
-  /** Identifies the process of musterd that wrote it. */
+  /** Identifies the musterd process that wrote the record. */
   readonly token: string;
 }
 
@@ -70,14 +70,14 @@ export function parseCluster(stored: StoredKey): Parsed<ClusterRecord> {
   }));
 }
 
-/** @param nonce - marks the write, so that the writer finds it again if the answer was lost */
+/** Encodes a unit. The nonce lets the writer recognize its own write if the response was lost. */
 export function encodeUnit(
   set: NonNullable<UnitWrite['set']>,
   nonce: string,
   name = 'job.service',
 ): string {
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
-  // Only a service can have these options, and no other part of its name matters to that.
+  // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
   const { isOnce, trees } = factsOf('job.service', set.file);
   const hasRouting = factsOf(name, set.file).routing.routingOption !== undefined;
   return JSON.stringify({
@@ -166,7 +166,7 @@ export function parseAssignment(
       modRevision: stored.modRevision,
       ...(starts === undefined ? {} : { starts }),
       ...(credentialRevision === undefined ? {} : { credentialRevision }),
-      // A later version may write other words. They count as absent.
+      // An unknown value from a later version is treated as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
       ...f.marks('isLeaving', 'isPaused'),
       ...f.optionalTexts('restartOf'),
@@ -203,7 +203,7 @@ const capacityFields: field.Table<Capacity> = {
 };
 
 const systemFields: field.Table<MachineSystem> = {
-  // A later version may write other words.
+  // An unknown value from a later version is read as `unknown`.
   rebootNeed: (f, name) => rebootNeeds.find((word) => word === f.text(name)) ?? 'unknown',
   since: field.optional(field.count),
   version: field.optional(field.text),
@@ -282,7 +282,7 @@ export const { encode: encodeBrake, parse: parseBrake } = plainCodec<Brake>({
 
 export const { encode: encodePolicy, parse: parsePolicy } = plainCodec<Policy>({
   placement: field.oneOf(packings),
-  // A later version may write other words. They count as absent.
+  // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
   origin: field.origin,
 });

@@ -7,25 +7,22 @@ import { newNonce } from '../store/nonce.ts';
 
 /** Operations that etcd carries out together, if none of the expected keys has changed. */
 export interface ConditionalWrite {
-  /** key → its mod revision when the write was decided; 0: the key must not exist. */
+  /** Maps each key to the mod revision that it must still have. 0 means that it must not exist. */
   readonly expect: ReadonlyMap<string, Revision>;
-  /** Keys that must not have been removed. Other writes of them make no conflict. */
+  /** These keys must still exist. Changes of their values cause no conflict. */
   readonly whileExists?: readonly Pick<StoredKey, 'key' | 'createRevision'>[];
-  /** Each key occurs once. */
+  /** The puts and deletes, with at most one for each key. */
   readonly ops: readonly (Put | Delete)[];
   /**
-   * A random text in the value of an expected key that is put. If an answer is lost, the writer
-   * recognises its own record by it. null: no expected key is put.
+   * A random string in the new value of an expected key. If the response is lost, the writer
+   * recognizes its own record by it. Null if no expected key is put.
    */
   readonly nonce: string | null;
   /** Entries for the audit record, which is part of the same transaction. */
   readonly audit?: readonly AuditEntry[];
 }
 
-/**
- * Writes one record if it still has the expected revision.
- * @param record - null removes it
- */
+/** Writes one record if it still has the expected revision, or removes it if `record` is null. */
 export function recordWrite<T>(
   key: string,
   expected: Revision,
@@ -41,13 +38,13 @@ export function removalWrite(key: string, expected: Revision): ConditionalWrite 
   return { expect: new Map([[key, expected]]), ops: [remove(key)], nonce: null };
 }
 
-/** `fenced`: the fence has changed, and nothing was written. */
+/** `fenced` means that the leader or the store has changed, so nothing was written. */
 export type WriteOutcome =
   | { readonly type: 'written'; readonly revision: Revision }
   | { readonly type: 'conflict' }
   | { readonly type: 'fenced' };
 
-/** etcd's defaults are 128 and 1.5 MiB. */
+/** The maximum size of a transaction. etcd's defaults are 128 operations and 1.5 MiB. */
 export interface TxnLimits {
   readonly maxOps: number;
   readonly maxBytes: number;
@@ -81,7 +78,7 @@ export function batchWrites<T extends ConditionalWrite>(
 
 /** Counts what one transaction contains so far. */
 class TransactionSize {
-  /** key → the value that is put; null: the key is removed. */
+  /** Maps each key to the value that is put, or to null if the key is removed. */
   readonly #written = new Map<string, string | null>();
   readonly #expected = new Set<string>();
   #bytes = 0;
@@ -93,7 +90,7 @@ class TransactionSize {
     const fresh = change.ops.filter((op) => !this.#shares(op));
     if (fresh.some((op) => this.#written.has(op.key))) return false;
     const asked = comparedKeys(change).filter((key) => !this.#expected.has(key));
-    // One compare is the fence.
+    // One compare is reserved for the fence.
     if (1 + this.#expected.size + asked.length > maxOps) return false;
     const audits = this.#hasAudit || change.audit !== undefined ? 1 : 0;
     if (this.#written.size + fresh.length + audits > maxOps) return false;
@@ -117,7 +114,7 @@ function comparedKeys({ expect, whileExists = [] }: ConditionalWrite): string[] 
 }
 
 function sizeOf(ops: readonly (Put | Delete)[]): number {
-  // A character is at most three bytes in UTF-8; Buffer.byteLength is exact and cheap.
+  // Values may have multi-byte characters, and `Buffer.byteLength` is exact and cheap.
   return ops.reduce(
     (sum, op) => sum + 100 + op.key.length + (op.type === 'put' ? Buffer.byteLength(op.value) : 0),
     0,
@@ -132,9 +129,9 @@ interface WriteOptions {
   readonly store: Store;
   /** Key of the audit record. */
   readonly auditKey: string;
-  /** Every transaction compares it. */
+  /** The condition of every transaction, such as that this process still leads. */
   readonly fence: Compare;
-  /** A second fence. */
+  /** An optional second condition. If it fails, the outcome is `fenced` as well. */
   readonly guard?: Compare | undefined;
   readonly changes: readonly ConditionalWrite[];
 }
@@ -160,7 +157,7 @@ export async function writeChanges(options: WriteOptions): Promise<readonly Writ
         attempt = await writeBatch(options, batch);
       } catch (error) {
         if (!(error instanceof StoreFullError)) throw error;
-        // A full etcd still removes keys, but it cannot store the audit record.
+        // A full etcd still deletes keys, so removals are retried without their audit record.
         const removals = batch.flatMap((change) => {
           const { expect, ops, nonce, index } = change;
           return isRemoval(change) ? [{ expect, ops, nonce, index }] : [];
@@ -253,8 +250,7 @@ async function writeBatch<T extends ConditionalWrite>(
       [...expect].some(([key, revision]) => (now.get(key)?.modRevision ?? 0) !== revision) ||
       whileExists.some((one) => now.get(one.key)?.createRevision !== one.createRevision),
   );
-  // Compare and read are one transaction, so one of the keys has to differ. If none does, the store
-  // contradicts itself.
+  // The compare and the read were atomic, so some key must differ unless etcd is inconsistent.
   if (faulty.length === 0) throw new StoreUnavailableError('etcd refused a write without a reason');
   return { type: 'refused', faulty, now, revision: attempt.revision };
 }
@@ -263,7 +259,7 @@ function nowOf(gets: readonly { readonly keys: readonly StoredKey[] }[]): Curren
   return new Map(gets.flatMap((page) => page.keys.map((stored) => [stored.key, stored] as const)));
 }
 
-/** Finds an own write. One is enough, because a batch is written completely or not at all. */
+/** Finds the batch's own write by its nonce. One key is enough, because a batch is atomic. */
 function ownRevision(batch: readonly ConditionalWrite[], now: CurrentKeys): Revision | null {
   for (const { expect, nonce } of batch) {
     for (const key of nonce === null ? [] : expect.keys()) {

@@ -32,7 +32,7 @@ export function homeOperation(key: string, home: HomeContent | null, nonce: stri
   return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
 }
 
-/** A write cannot know its own revision. An absent `restartRevision` stands for it. */
+/** Encodes a credential. An absent `restartRevision` means the revision of this write itself. */
 export function encodeCredential(write: CredentialWrite, nonce: string): string {
   const { value, origin, restartsUnits, certificate, previous, isOnTrial, rollback } = write;
   const restartRevision = restartsUnits ? undefined : (previous?.restartRevision ?? 0);
@@ -50,7 +50,7 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
   });
 }
 
-/** A new former value goes to the slot that the present record does not point to. */
+/** Picks which of two slots holds the previous value: a new one goes to the slot not in use. */
 export function formerSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
   if (former === 'same') return previous?.formerSlot;
   return former && (previous?.formerSlot === 'a' ? 'b' : 'a');

@@ -1,9 +1,9 @@
 import type { Fields, Origin } from '@muster/core';
 
-/** Reads one field of a JSON object, and throws if it is damaged. Undefined means that it is absent. */
+/** Reads one field of a JSON object. Returns undefined if it is absent, and throws if damaged. */
 type Reader<T> = (f: Fields, name: string) => T;
 
-/** Has a reader for each field of `T`. The compiler also requires those of the optional fields. */
+/** Has a reader for each field of `T`. The compiler also requires one for each optional field. */
 export type Table<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };
 
 export const text: Reader<string> = (f, name) => f.text(name);
@@ -56,7 +56,7 @@ export function readOrigin(f: Fields): Origin {
   return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...readTime(f) };
 }
 
-/** Nearly every unit and assignment has a time, and a literal is faster than `optionalCounts`. */
+/** Reads the optional `at`. This runs for most records, and is faster than `optionalCounts`. */
 export function readTime(f: Fields): { at?: number } {
   const at = f.optionalCount('at');
   return at === undefined ? {} : { at };

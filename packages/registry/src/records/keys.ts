@@ -12,20 +12,20 @@ type KeyBuilder<Names extends readonly string[]> = Names extends []
 
 type KindKeys = { readonly [K in KindName]: KeyBuilder<Kinds[K]['names']> };
 
-/** Builds the keys of all records. Each kind in kinds.ts has a member, such as `keys.unit(name)`. */
+/** Builds the keys of all records. Each kind in kinds.ts has a member, like `keys.unit(name)`. */
 export interface Keys extends KindKeys {
   readonly all: KeyRange;
   /** Returns the keys of a kind, or only those whose first part is `first`. */
   range(kind: KindName, first?: string): KeyRange;
-  /** Takes a key apart. Keys of other prefixes or later versions are `unknown`. */
+  /** Splits a key into its kind and parts. Those of other prefixes or versions are `unknown`. */
   path(key: string): KeyPath;
-  /** Authorities and tokens are outside of `all`, where no list, event or worker can read them. */
+  /** CAs and tokens are stored outside of `all`, so that no list, event or worker can read them. */
   readonly authorities: string;
   readonly routeAuthority: string;
   readonly accountKey: string;
   token(hash: string): string;
   readonly tokens: KeyRange;
-  /** Values are outside of `all`, like the authorities. */
+  /** The values of credentials are secret, so they are stored outside of `all` too. */
   credentialValue(name: string): string;
 }
 
@@ -66,7 +66,7 @@ export function keysOf(prefix: string): Keys {
   };
 }
 
-/** This runs for each key that is read, so it creates no array of the parts. */
+/** Parses a key without splitting it into an array, because this runs for each key that is read. */
 function parsePath(key: string, start: number): KeyPath {
   let end = endOfPart(key, start);
   let kind = byHead.get(key.slice(start, end));

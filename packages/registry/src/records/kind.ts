@@ -1,7 +1,7 @@
 import type { ChangedRecords, ClusterSnapshot, Parsed } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
-/** The parts of a key after its first one, by name. The part `number` is a whole number from 1. */
+/** The variable parts of a key, by name. The part `number` is a positive integer. */
 export type KeyParts<Name extends string = string> = {
   readonly [Each in Name]: Each extends 'number'
     ? number
@@ -10,13 +10,13 @@ export type KeyParts<Name extends string = string> = {
       : string;
 };
 
-/** Says where the records of a kind appear. Without any of these, only their own code reads them. */
+/** Says where the records of a kind appear. Without any of these, they are only read directly. */
 interface Uses {
-  /** The field of `ClusterSnapshot` that holds them. */
+  /** The field of `ClusterSnapshot` that holds the records of this kind. */
   readonly field?: keyof ClusterSnapshot;
-  /** The field of `ChangedRecords` that names the changed ones. */
+  /** The field of `ChangedRecords` that names the changed records of this kind. */
   readonly changed?: Exclude<keyof ChangedRecords, 'isAll'>;
-  /** The history reports their changes. `RecordChange` needs a line for the kind. */
+  /** Whether the history reports changes of this kind. `RecordChange` then needs a line for it. */
   readonly hasEvents?: true;
 }
 
@@ -27,9 +27,9 @@ export interface RecordKind<
 > extends Uses {
   /** The first part of the key, after the prefix. For a single record it may have several parts. */
   readonly head: string;
-  /** The names of the parts that follow. */
+  /** The names of the key's variable parts, which follow `head`. */
   readonly names: Names;
-  /** In memory the records are in a map by the part `outer`, and within that by `inner`. */
+  /** The key parts by which the snapshot's outer and inner maps index the records. */
   readonly outer?: string;
   readonly inner?: string;
   parse(parts: KeyParts<Names[number]>, stored: StoredKey): Parsed<T>;
@@ -53,7 +53,7 @@ export function namedKind<Name extends string, T, const U extends Uses>(
   return { head, names: [name], outer: name, parse: (at, s) => parse(at[name], s), ...uses };
 }
 
-/** Describes records with the key `head/<first>/<second>`. In memory, a unit always comes first. */
+/** Describes records with the key `head/<first>/<second>`. Snapshots index them by unit first. */
 export function pairedKind<First extends string, Second extends string, T, const U extends Uses>(
   [head, first, second]: readonly [string, First, Second],
   parse: (parts: KeyParts<NoInfer<First | Second>>, stored: StoredKey) => Parsed<T>,

@@ -29,8 +29,8 @@ const hasEvents = true;
 const asText = ({ value }: StoredKey): Parsed<string> => ({ type: 'parsed', record: value });
 
 /**
- * All kinds of records below the prefix. Keys, snapshots and the history follow from this table, and
- * the type checker compares it with the interfaces in core. docs/internals/records.md says who
+ * All kinds of records below the prefix. Keys, snapshots and the history follow from this table,
+ * and the type checker compares it with the interfaces in core. docs/internals/records.md says who
  * writes each kind.
  */
 export const kinds = {

@@ -79,7 +79,7 @@ function readAsker(f: Fields): MoveAsker {
   }
 }
 
-/** Writes each unit together with its revision. All other fields stay as they are. */
+/** Converts a move for storage, which pairs each unit with its revision. */
 function writeMove({ units, revisions, ...move }: StartedMove): object {
   return { ...move, units: units.map((unit, i) => ({ unit, revision: revisions[i] })) };
 }

@@ -60,7 +60,7 @@ export function parseRevision(
   }));
 }
 
-/** Each machine is named once, which keeps the record small. undefined: there is none. */
+/** Groups the planned units by machine, which keeps the record small. Undefined if empty. */
 function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
   const machines = new Map<string, string[]>();
   for (const [unit, machine] of planned) {

@@ -10,7 +10,7 @@ import type { Keys } from './keys.ts';
 import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
 import { unitRecordWrite } from './unit-writes.ts';
 
-/** The key of a file is the hash of its text, so that there is nothing to compare. */
+/** Stores unit files. No compare is needed, because the key of a file is the hash of its text. */
 export function unitFileWrites(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
   return [...files].map(([hash, text]) => {
     return { expect: new Map(), ops: [put(keys.file(hash), text)], nonce: null };
@@ -24,7 +24,7 @@ export function revisionSwitchWrite(
   if (revision === null) return projectChange(keys, project);
   const nonce = newNonce();
   const whole = encodeRevision(revision, nonce);
-  // A project that only just fits is rolled out without the machines of its plan.
+  // If the record is too large with its planned machines, it is stored without them.
   const value =
     Buffer.byteLength(whole) <= etcdTxnLimits.maxBytes
       ? whole
@@ -36,7 +36,8 @@ export function revisionSwitchWrite(
   }
   const key = keys.revision(project.name, revision.number);
   return {
-    // After a lost answer, the nonce is found in the revision: the leader soon rewrites the project.
+    // The revision's key is expected too, so that its nonce is found after a lost response. The
+    // project's record would not do, because the leader soon rewrites it.
     expect: new Map([
       unchanged(keys, project),
       [key, 0],
@@ -68,7 +69,7 @@ export function projectLimitsWrite(
   };
 }
 
-/** Each write compares the project, so that none follows the switch to another revision. */
+/** Returns a rollout step's writes. Each fails if the project has switched to another revision. */
 export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[] {
   const { project } = step;
   const key = keys.project(project.name);
@@ -77,7 +78,7 @@ export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[]
     case 'units':
       return step.writes.map((write) => {
         const change = unitRecordWrite(keys, write);
-        // The revision keeps the files stored.
+        // The unit files need no write, because the project's revision keeps them stored.
         const ops = change.ops.filter((op) => op.key === keys.unit(write.name));
         return { ...change, ops, expect: new Map([...change.expect, ...expect]) };
       });

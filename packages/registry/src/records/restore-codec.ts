@@ -29,7 +29,7 @@ const releaseCodec = unitOnMachineCodec<Release>({ origin: field.origin });
 
 export const parseRelease = releaseCodec.parse;
 
-/** The write compares nothing, because a second one means the same. */
+/** Releases a unit that was kept after a restore. The write is idempotent, so it has no compare. */
 export function releaseWrite(
   keys: { release(machine: string, unit: string): string },
   release: ReleaseWrite,

@@ -50,17 +50,17 @@ export function parseProxiedPorts(stored: StoredKey): Parsed<readonly number[]> 
   return parseRecord(stored.value, (f) => f.listOfCounts('ports'));
 }
 
-/** @throws {ConflictError} */
+/** Parses the CA of routes. @throws {ConflictError} if its record is damaged */
 export function readRouteAuthority(stored: StoredKey): Authority {
   return readSecret(stored, (f) => ({ cert: f.text('cert'), key: f.text('key') }));
 }
 
-/** @throws {ConflictError} */
+/** Parses the key of the ACME account. @throws {ConflictError} if its record is damaged */
 export function readAccountKey(stored: StoredKey): { readonly key: string } {
   return readSecret(stored, (f) => ({ key: f.text('key') }));
 }
 
-/** The message leaves out the problem, which could quote a part of a private key. */
+/** The error omits the parser's message, which could quote a part of a private key. */
 function readSecret<T>({ key, value }: StoredKey, read: (f: Fields) => T): T {
   const parsed = parseRecord(value, read);
   if (parsed.type === 'parsed') return parsed.record;

@@ -20,13 +20,13 @@ export const { encode: encodeRuns, parse: parseRuns } = namedCodec<Runs, 'unit'>
 });
 
 /**
- * Units and assignments with `Once=yes` have this after their desired state. A musterd that does not
- * know the option would run the job again. It cannot parse these records, so it leaves the job alone.
+ * Is appended to the stored desired state of units and assignments with `Once=yes`. An older
+ * musterd then cannot parse the record, and leaves the job alone instead of running it again.
  */
 const onceSuffix = '-once';
-/** The same holds for units with trees, which an older musterd would start without their files. */
+/** Likewise hides units with `Files=` from an older musterd, which would start them without. */
 const filesSuffix = '-files';
-/** An older leader would write the addresses of such a unit without their routes or chosen port. */
+/** Likewise hides units with routes from an older leader, which would drop routes and ports. */
 const routesSuffix = '-routes';
 const suffixes = ['', onceSuffix, filesSuffix, filesSuffix + onceSuffix].flatMap((rest) => [
   rest,

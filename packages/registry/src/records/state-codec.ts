@@ -69,8 +69,8 @@ export function encodeState(s: StateReport): string {
 }
 
 /**
- * Older agents report only the sentence, so this is the one place where muster parses one. A code
- * that only a newer version knows is left out.
+ * Reads the code of a unit's problem. Older agents report only a message, so this is the one place
+ * where muster parses one. A code that only a newer version knows is omitted.
  */
 function readProblemDetails(f: Fields): UnitState['problemDetails'] {
   const problem = f.textOrNull('problem');

@@ -15,7 +15,7 @@ export const { encode: encodeKeepers, parse: parseKeepers } = plainCodec<Keepers
   machines: field.texts,
 });
 
-/** The key says everything, so any value counts. */
+/** Parses the record that a machine has a tree. The key has all data, so the value is ignored. */
 export function parseCopy(
   { machine, digest }: Pick<TreeCopy, 'machine' | 'digest'>,
   { modRevision }: StoredKey,

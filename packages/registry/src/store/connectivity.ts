@@ -10,19 +10,19 @@ import type { Grant, Renewal, Store, Watch, WatchListener, WatchRange } from './
  */
 const maxGapMs = 5_000;
 
-/** A member may answer one renewal with the former raft term. The next one follows within this time. */
+/** A member may answer one renewal with the former raft term. The next follows within this time. */
 const termLagMs = 2_500;
 
 /**
  * Returns how long an election of etcd may hold up renewals, counted from the last answered one. A
- * longer gap is an outage: a healthy machine whose last renewal was 2 s earlier, and which needs 1 s
- * for the next, might have lost its lease.
+ * longer gap is an outage: a healthy machine whose last renewal was 2 s earlier, and which needs 1
+ * s for the next, might have lost its lease.
  */
 export function renewalGraceMs(machineTtlMs: number): number {
   return Math.min(maxGapMs, machineTtlMs - 3000);
 }
 
-/** Contact that a missed renewal has ended. It counts as unbroken if an election was the cause. */
+/** Connectivity that a missed renewal has ended. It resumes if an etcd election was the cause. */
 interface Paused {
   readonly since: number;
   readonly raftTerm: number;
@@ -31,9 +31,9 @@ interface Paused {
 }
 
 /**
- * Tracks whether the store answers, and passes on the revision that its answers contain. The loss of
- * one member of etcd breaks watches, and an election delays renewals. Neither is an outage. A gap of
- * the same length in the network is one, because only an election extends all leases.
+ * Tracks whether the store answers, and passes on the revision that its responses contain. The loss
+ * of one member of etcd breaks watches, and an election delays renewals. Neither is an outage. A
+ * gap of the same length in the network is one, because only an election extends all leases.
  */
 export class ConnectivityTracker implements StoreConnectivity {
   readonly #clock: Clock;
@@ -41,14 +41,14 @@ export class ConnectivityTracker implements StoreConnectivity {
   #since: number | null = null;
   readonly #graceMs: number;
   #interruptions = 0;
-  /** Something has failed since the last answer, so the next one may come from another store. */
+  /** A watch has broken since the last response, so the next may come from another store. */
   #isDisturbed = false;
   /** When a lease was last granted or renewed. */
   #renewedAt = -Infinity;
   #raftTerm = 0;
   #paused: Paused | null = null;
   #answeredAt: number | null = null;
-  /** The last value passed to `onChange`. null: there was no answer and no failure yet. */
+  /** The last value passed to `onChange`. Null before the first response or failure. */
   #isUnbroken: boolean | null = null;
   readonly #onRevision = new Set<(revision: Revision) => void>();
 
@@ -76,8 +76,8 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /**
-   * Grows when a watch breaks, and when the store answers after that, a failure or a gap. Another
-   * store may be answering then, so its identity has to be checked again.
+   * Grows when a watch breaks, and at the first response after that, a failure or a gap. Another
+   * store may be responding then, so its identity has to be checked again.
    */
   get interruptions(): number {
     return this.#interruptions;
@@ -100,15 +100,14 @@ export class ConnectivityTracker implements StoreConnectivity {
     this.#notify(false, error);
   }
 
-  /** An open watch has broken. The next call of its owner shows whether etcd is down. */
+  /** Records that an open watch has broken. The next call shows whether etcd is down. */
   disturbed(): void {
     this.#isDisturbed = true;
     this.#interruptions += 1;
   }
 
   /**
-   * Calls the listener with the store's revision after each answer that contains it, even if it is
-   * the same.
+   * Calls the listener with the store's revision after each response that has one, even the same.
    */
   onRevision(listener: (revision: Revision) => void): Unsubscribe {
     this.#onRevision.add(listener);
@@ -134,7 +133,7 @@ export class ConnectivityTracker implements StoreConnectivity {
     }
   }
 
-  /** Like `record`, and passes the revision in the answer to the listeners. */
+  /** Like `record`, and passes the revision in the response to the listeners. */
   async recordRevision<T extends { readonly revision: Revision }>(call: Promise<T>): Promise<T> {
     const value = await this.record(call);
     for (const listener of this.#onRevision) listener(value.revision);
@@ -148,9 +147,9 @@ export class ConnectivityTracker implements StoreConnectivity {
     return grant;
   }
 
-  /** Like `recordRevision`, but a missing answer may turn out to have been an election. */
+  /** Like `recordRevision`, but a timeout is forgiven if it turns out to be an etcd election. */
   async recordRenewal(call: Promise<Renewal>): Promise<Renewal> {
-    // The renewal of another lease may report the new term before this one fails.
+    // Read the term now, as another lease's renewal may report a new one before this one fails.
     const raftTerm = this.#raftTerm;
     await call.catch((error: unknown) => {
       if (!(error instanceof NoAnswerError) || this.#isGraceOver()) return;
@@ -182,7 +181,7 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 }
 
-/** Whether an error is an answer of the store, such as a refusal, and not a missing answer. */
+/** Whether an error is a response of the store, such as a refusal, and not a timeout or outage. */
 export function isErrorResponse(error: unknown): boolean {
   if (error instanceof LeaseGoneError || error instanceof CompactedError) return true;
   if (error instanceof StoreFullError) return true;
@@ -198,7 +197,7 @@ export function withConnectivity(contact: ConnectivityTracker, store: Store): St
     leaseLeft: (lease) => contact.record(store.leaseLeft(lease)),
     revokeLease: (lease) => contact.record(store.revokeLease(lease)),
     logPosition: (key) => contact.record(store.logPosition(key)),
-    // etcd may refuse only this call. That is no outage, which would delay failover.
+    // Not recorded: etcd may refuse just this call, and counting an outage would delay failover.
     compact: (revision) => store.compact(revision),
     watch: (ranges, listener) => recordingWatch(contact, store, ranges, listener),
     close: () => store.close(),

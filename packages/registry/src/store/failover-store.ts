@@ -18,15 +18,15 @@ import type {
 const maxAttempts = 3;
 
 /**
- * Makes one store of the members of etcd. Every call goes to the member that `MemberChoice` names,
- * and is repeated if that one fails. With several members a call outlasts an election, so an error
- * means an outage.
+ * Combines the members of etcd into one store. Every call goes to the member that `MemberChoice`
+ * picks, and is retried if that one fails. With several members a call outlasts an election, so an
+ * error means an outage.
  */
 export class FailoverStore<M extends Member> implements Store {
   protected readonly choice: MemberChoice<M>;
   readonly #clock: Clock;
   readonly #closing = new AbortController();
-  /** Boot-clock ms of each member's last answer to a call. */
+  /** The monotonic time in ms of each member's last response to a call. */
   readonly #answeredAt = new WeakMap<M, number>();
 
   constructor(options: MemberChoiceOptions<M>) {
@@ -43,8 +43,8 @@ export class FailoverStore<M extends Member> implements Store {
   }
 
   /**
-   * A renewal cannot wait for the choice of a member. When there is a doubt, it also goes to a
-   * second one. Its caller repeats it.
+   * A renewal cannot wait for a failover. If the current member is suspected to be down, the
+   * renewal also goes to a second one. Retries are left to the caller.
    */
   async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<Renewal> {
     const { choice } = this;
@@ -76,8 +76,8 @@ export class FailoverStore<M extends Member> implements Store {
   }
 
   /**
-   * Opening a watch is repeated like a call. An open one fails when another member is used, because
-   * its owner has to check that it is still the same store.
+   * Opening a watch is retried like a call. An open watch fails at a failover, because its owner
+   * has to check that the new member belongs to the same store.
    */
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {
     const { choice } = this;
@@ -132,7 +132,7 @@ export class FailoverStore<M extends Member> implements Store {
     await Promise.all(this.choice.all.map((member) => member.close()));
   }
 
-  /** @param act - has to be safe to repeat, even if an attempt without an answer was applied */
+  /** Runs a call with failover. `act` must be idempotent, as a timed-out attempt may be applied. */
   protected async call<T>(act: (member: M) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       const member = this.choice.current;
@@ -145,7 +145,7 @@ export class FailoverStore<M extends Member> implements Store {
     }
   }
 
-  /** Does not wait for the deadline of a call whose member is known to be lost. */
+  /** Makes one attempt, which fails without waiting for its timeout if the member is found down. */
   async #attempt<T>(member: M, act: (member: M) => Promise<T>): Promise<T> {
     const endSilence = this.#doubtIfSilent(member);
     let unsubscribe: Unsubscribe | undefined;
@@ -164,7 +164,7 @@ export class FailoverStore<M extends Member> implements Store {
     }
   }
 
-  /** Resolves when the next attempt is due. @returns false: there is none */
+  /** Waits until a retry is due. Returns false if the call must not be retried. */
   async #mayRepeat(member: M, error: unknown, attempt: number): Promise<boolean> {
     if (!(error instanceof NoAnswerError)) return false;
     const { choice } = this;
@@ -176,8 +176,8 @@ export class FailoverStore<M extends Member> implements Store {
   }
 
   /**
-   * Doubts the member if it answers nothing, until the returned function is called. A member that
-   * answers other calls is only busy.
+   * Suspects the member if it stops responding before the returned function is called. A member
+   * that responds to other calls is only busy.
    */
   #doubtIfSilent(member: M): () => void {
     const clock = this.#clock;

@@ -3,15 +3,15 @@ import type { Clock, Log, Unsubscribe } from '@muster/core';
 import { get, NoAnswerError, oneKey } from './store.ts';
 import type { Store } from './store.ts';
 
-/** The connection to one member of etcd. A call makes one attempt. */
+/** The connection to one member of etcd. Its calls are not retried. */
 export interface Member extends Store {
   readonly endpoint: string;
 }
 
 export interface MemberConnections<M extends Member> {
-  /** Not empty. Without `own`, the first one is used first. */
+  /** Has at least one member. The first is used initially, unless `own` is set. */
   readonly all: readonly M[];
-  /** The one among them that runs on this machine. */
+  /** The member that runs on this machine, if there is one. */
   readonly own?: M | undefined;
 }
 
@@ -23,19 +23,19 @@ export interface MemberChoiceOptions<M extends Member> extends MemberConnections
 }
 
 interface Search {
-  /** Boot-clock ms. */
+  /** When the search for a healthy member began, as monotonic time in ms. */
   readonly beganAt: number;
   readonly over: AbortController;
 }
 
-/** After another member has answered, the one in use has this long to answer as well. */
+/** Once another member has responded, the current one gets this long to avoid a failover. */
 const graceMs = 250;
 /**
- * If a member answers later than that, it or the network is only slow. For a while the grace is
- * then the deadline of a call, or slow calls would be taken from one member to the next.
+ * If the current member responds after the usual grace period, it or the network is only slow. The
+ * grace period is then raised for a while, so that slow calls do not cause repeated failovers.
  */
 const slow = { graceMs: 2000, forMs: 60_000 };
-/** A member that has a call and answers nothing for this long is in doubt. */
+/** A member that has a pending call and sends no response for this long is suspected to be down. */
 export const memberSilenceMs = 500;
 /**
  * If no member answers for this long, etcd is down. Its election takes up to 2 s, and as long again
@@ -43,13 +43,13 @@ export const memberSilenceMs = 500;
  */
 const electionMs = 4000;
 const maxProbePauseMs = 500;
-/** How often a machine that uses another member asks whether its own one is well again. */
+/** How often a machine that has failed over checks whether its local member is healthy again. */
 const returnEveryMs = 5000;
 
 /**
- * Decides which member of etcd this process uses: its own while that is well, and otherwise the
- * same one until it fails. A member is well if it answers a linearizable read, which needs a leader
- * and a majority. While calls are answered, no member is asked anything.
+ * Decides which member of etcd this process uses: the local one while that is healthy, and
+ * otherwise the same one until it fails. A member is healthy if it serves a linearizable read,
+ * which needs a leader and a quorum. No health checks are sent while calls succeed.
  */
 export class MemberChoice<M extends Member> {
   readonly #options: MemberChoiceOptions<M>;
@@ -60,7 +60,7 @@ export class MemberChoice<M extends Member> {
   /** Aborts when `#current` is replaced. */
   #use = new AbortController();
   #turn = 0;
-  /** Boot-clock ms at which the member in use has last answered after the usual grace. */
+  /** The monotonic time at which the current member last responded after the grace period. */
   #slowAt = -Infinity;
 
   constructor(options: MemberChoiceOptions<M>) {
@@ -81,7 +81,7 @@ export class MemberChoice<M extends Member> {
     return this.#search !== null;
   }
 
-  /** Returns the members that are not in use, one after the other. null: there is none. */
+  /** Picks one of the members that are not in use, round-robin. Returns null if there is none. */
   nextOther(): M | null {
     const others = this.all.filter((member) => member !== this.#current);
     this.#turn += 1;
@@ -89,15 +89,15 @@ export class MemberChoice<M extends Member> {
   }
 
   /**
-   * Calls the listener once, when another member is used. `isLost` says that the former one has
-   * failed, so that its open calls will not be answered.
+   * Calls the listener once, at the next switch to another member. `isLost` says that the former
+   * one has failed, so that its pending calls will get no response.
    */
   onLeave(listener: (isLost: boolean) => void): Unsubscribe {
     this.#onLeave.add(listener);
     return () => this.#onLeave.delete(listener);
   }
 
-  /** Reports that a member has failed or is silent. If it is in use, all members are asked. */
+  /** Reports a failed or unresponsive member. If it is the current one, all members are probed. */
   doubt(member: M): void {
     if (member !== this.#current || this.all.length === 1) return;
     if (this.#search !== null || this.#use.signal.aborted) return;
@@ -105,7 +105,7 @@ export class MemberChoice<M extends Member> {
     void this.#find(this.#search);
   }
 
-  /** Waits until a doubt is resolved. @returns false: etcd is down, or this choice was closed */
+  /** Waits until a healthy member is chosen. Returns false if etcd is down, or after `close`. */
   async settled(): Promise<boolean> {
     const { clock } = this.#options;
     const search = this.#search;
@@ -117,7 +117,7 @@ export class MemberChoice<M extends Member> {
     return !this.#use.signal.aborted;
   }
 
-  /** Continues with other connections, if possible to the same endpoint. */
+  /** Switches to new connections, and stays with the same endpoint if possible. */
   replace(members: MemberConnections<M>): void {
     this.#members = members;
     const same = members.all.find(({ endpoint }) => endpoint === this.#current.endpoint);
@@ -129,7 +129,7 @@ export class MemberChoice<M extends Member> {
     this.#use.abort();
   }
 
-  /** Asks all members until one is well, however long that takes. */
+  /** Probes all members until one is healthy, however long that takes. */
   async #find({ beganAt, over }: Search): Promise<void> {
     const { clock, log } = this.#options;
     const well: M[] = [];
@@ -156,7 +156,7 @@ export class MemberChoice<M extends Member> {
     this.#change(to, { isLost: true });
   }
 
-  /** @returns false: it was not well before the signal aborted, nor in the probe under way */
+  /** Probes a member until it is healthy. Returns false if the signal aborts first. */
   async #untilWell(member: M, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
     for (let failures = 1; !signal.aborted; failures += 1) {
@@ -171,7 +171,7 @@ export class MemberChoice<M extends Member> {
       await member.txn({ success: [get(oneKey(this.#options.probeKey))] });
       return true;
     } catch (error) {
-      // Any other member would refuse this client as well.
+      // A refusal counts as healthy, because any other member would refuse this client as well.
       return !(error instanceof NoAnswerError);
     }
   }

@@ -5,8 +5,8 @@ const digits = 24;
 let unused = '';
 
 /**
- * Returns 96 random bits in hex. A nonce marks a write, so that the writer recognises its own
- * record when the answer was lost.
+ * Returns 96 random bits in hex. A nonce marks a write, so that the writer recognizes its own
+ * record when the response was lost.
  */
 export function newNonce(): string {
   if (unused === '') unused = randomBytes(32 * digits).toString('hex');

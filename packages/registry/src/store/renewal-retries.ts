@@ -3,16 +3,17 @@ import { maxRenewalAttempts } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
 import type { Renewal, Store } from './store.ts';
 
-/** An election or a change of the member ends sooner. */
+/** An outage this long cannot be explained by an etcd election or a failover. */
 const longSilenceMs = 6000;
 
 /**
  * Returns the same store, but an unanswered lease renewal is sent again while earlier attempts
- * continue. With several etcd members, it also goes to another one. The first answer counts. A
+ * continue. With several etcd members, it also goes to another one. The first response counts. A
  * lost message or a dead member thus costs a fifth of the deadline instead of all of it.
  *
  * An etcd that is only overloaded would get five times the renewals, and never catch up. So an open
- * attempt gets more time after two slow answers in a row, and the whole deadline after a long silence.
+ * attempt gets more time after two slow responses in a row, and the whole deadline after a long
+ * silence.
  * @param closing - nothing is sent again after this signal aborts
  * @param isUrgent - whether a lease has no time to spare; its attempts then never get more time
  */
@@ -46,7 +47,7 @@ export function withRenewalRetries(
         unansweredSince = null;
         return { ...renewal, sentAfterMs };
       } finally {
-        // An attempt that has failed is not waited for.
+        // After a failed attempt, the next one is due at once.
         dueAt = beganAt;
       }
     };
@@ -72,9 +73,9 @@ export function withRenewalRetries(
 }
 
 /**
- * Resolves with the first answer. null: no answer came within `timeoutMs`, or `closing` aborted. If
- * all attempts fail earlier, it still waits that long, so that the next attempt is not sent at
- * once.
+ * Resolves with the first response. Null if no response came within `timeoutMs`, or `closing`
+ * aborted. If all attempts fail earlier, it still waits that long, so that the next attempt is not
+ * sent at once.
  */
 async function firstAnswer<T>(
   clock: Clock,

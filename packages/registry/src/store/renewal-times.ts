@@ -1,4 +1,4 @@
-/** How often at most a renewal is sent before its deadline, at equal intervals, while no answer comes. */
+/** How many times a renewal may be sent before its deadline, at equal intervals. */
 export const maxRenewalAttempts = 5;
 
 const maxEveryMs = 2000;
@@ -7,16 +7,14 @@ const maxDeadlineMs = 2000;
 
 /**
  * Returns the time from sending the last answered renewal until the next one is due.
- * @param isUrgent - units stop half a ttl after that renewal. An election of etcd has to fit into
- * what is left of this time when the next one is due.
+ * @param isUrgent - whether units stop half a TTL after that renewal. The next one then comes early
+ *   enough to leave time for an etcd election.
  */
 export function renewEveryMs(ttlMs: number, isUrgent = false): number {
   return Math.min(ttlMs / (isUrgent ? 8 : 3), maxEveryMs);
 }
 
-/**
- * Returns how long to wait for the answer to a renewal. Sending it again does not extend this time.
- */
+/** Returns the timeout of a renewal. Sending it again does not extend the timeout. */
 export function renewalDeadlineMs(ttlMs: number): number {
   return Math.max(minDeadlineMs, Math.min(ttlMs / 4, maxDeadlineMs));
 }

@@ -8,24 +8,22 @@ import type { EtcdMember, Revision } from '@muster/core';
 export interface Store {
   /**
    * Reads and writes in one linearizable transaction.
-   * @throws {StoreUnavailableError} There was no answer. The transaction may have been applied.
+   * @throws {StoreUnavailableError} There was no response. The transaction may have been applied.
    * @throws {StoreFullError} The transaction has a put and etcd has no space. Nothing was applied.
    * @throws {LeaseGoneError} A put names a lease that does not exist. Nothing was applied.
    * @throws {CompactedError} A get names a revision that etcd has compacted.
    * @throws {InvalidInputError} The transaction exceeds etcd's limits. Nothing was applied.
    */
   txn(txn: Txn): Promise<TxnResult>;
-  /** @param ttlSeconds - etcd may grant more: its minimum is about 2 seconds */
+  /** Grants a lease. etcd may grant a longer TTL, because its minimum is about 2 seconds. */
   grantLease(ttlSeconds: number): Promise<Grant>;
   /**
    * Sends one keepalive.
-   * @param attempt - how many earlier keepalives have no answer yet (default 0). With several etcd
-   * members, a later one also goes to another member.
+   * @param attempt - how many earlier keepalives have no response yet (default 0). With several
+   *   etcd members, a later one also goes to another member.
    */
   renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<Renewal>;
-  /**
-   * Returns the remaining and the granted time to live of a lease. null: the lease does not exist.
-   */
+  /** Returns the remaining and the granted TTL of a lease, or null if it does not exist. */
   leaseLeft(lease: string): Promise<LeaseLeft | null>;
   /** Ends a lease and removes its keys. A lease that does not exist is no error. */
   revokeLease(lease: string): Promise<void>;
@@ -40,7 +38,7 @@ export interface Store {
    * Opens a stream of changes. The stream ends with its first failure and never resumes by itself.
    */
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch;
-  /** Absent: the store has no members that a reboot could take away. */
+  /** Absent if the store has no members that a reboot could take down. */
   readonly members?: StoreMembers;
   close(): Promise<void>;
 }
@@ -56,8 +54,8 @@ export interface LogPosition {
   readonly etcdCluster: string;
   /**
    * Lower and upper bound of the number of entries minus the revision. They differ because etcd
-   * does not report both numbers for the same moment. Absent: etcd does not report its log to this
-   * client.
+   * does not report both numbers for the same moment. Absent if etcd does not report its log to
+   * this client.
    */
   readonly atLeast?: number;
   readonly atMost?: number;
@@ -66,7 +64,7 @@ export interface LogPosition {
 export interface Grant {
   readonly lease: string;
   readonly ttlSeconds: number;
-  /** etcd's raft term, which grows with each election. Absent: the store has no elections. */
+  /** etcd's raft term, which grows with each election. Absent if the store has no elections. */
   readonly raftTerm?: number;
 }
 
@@ -76,7 +74,7 @@ export interface LeaseLeft extends Pick<Grant, 'raftTerm'> {
 }
 
 export interface Renewal extends Pick<Grant, 'raftTerm'> {
-  /** The new time to live. 0: the lease does not exist. */
+  /** The new TTL, or 0 if the lease does not exist. */
   readonly ttlSeconds: number;
   /** The revision of the member that answered, which may lag behind the others. */
   readonly revision: Revision;
@@ -101,7 +99,7 @@ export interface StoredKey {
   readonly lease: string | null;
 }
 
-/** A key that does not exist has the revisions 0 and the lease null. */
+/** A condition of a transaction. A missing key has the revisions 0 and the lease null. */
 export type Compare =
   | { readonly target: 'create' | 'mod'; readonly key: string; readonly equals: Revision }
   | { readonly target: 'lease'; readonly key: string; readonly equals: string | null };
@@ -112,8 +110,8 @@ export interface Put {
   readonly value: string;
   readonly lease: string | null;
   /**
-   * The key is on `lease` already, which the transaction's comparisons must ensure. etcd then does not
-   * check the writer's right to every other key of that lease.
+   * Says that the key is already on `lease`, which the transaction's compares must ensure. etcd
+   * then skips checking the writer's permission for every other key of that lease.
    */
   readonly keepsLease?: boolean;
 }
@@ -126,16 +124,16 @@ export interface Delete {
 export interface Get {
   readonly type: 'get';
   readonly range: KeyRange;
-  /** The maximum number of keys to return, in their order. 0: no limit. */
+  /** The maximum number of keys to return. 0 means no limit. */
   readonly limit?: number;
   /** Sorts by mod revision, the newest first, instead of by key. */
   readonly newestFirst?: boolean;
-  /** Absent: the newest revision. */
+  /** The revision to read at. Defaults to the newest. */
   readonly revision?: Revision;
 }
 
 /**
- * A transaction has at most 128 compares and 128 operations in each branch. It writes no key twice.
+ * A transaction has at most 128 compares, and 128 operations per branch. It writes no key twice.
  */
 export interface Txn {
   readonly compare?: readonly Compare[];
@@ -147,10 +145,7 @@ export interface Txn {
 
 export interface TxnResult {
   readonly succeeded: boolean;
-  /**
-   * The revision of the store after this transaction, which is the mod revision of the keys it
-   * wrote.
-   */
+  /** The store's revision after this transaction, which is the mod revision of the written keys. */
   readonly revision: Revision;
   /** One page for each get of the branch that ran, in the same order. */
   readonly gets: readonly RangePage[];
@@ -164,7 +159,7 @@ export interface RangePage {
 }
 
 /**
- * `before` is the key before the change; null: the key did not exist. It is absent if the watch did
+ * `before` is the key before the change, or null if it did not exist. It is absent if the watch did
  * not request it (`WatchRange.withBefore`) or etcd has compacted that revision.
  */
 export type KeyEvent =
@@ -222,7 +217,7 @@ export class LeaseGoneError extends StoreUnavailableError {}
 
 /** The requested revision has been compacted. */
 export class CompactedError extends StoreUnavailableError {
-  /** The oldest revision that is kept. null: the store did not report it. */
+  /** The oldest revision that is kept. Null if the store did not report it. */
   readonly oldest: Revision | null;
 
   constructor(message: string, options: { cause?: unknown; oldest?: Revision } = {}) {
@@ -232,7 +227,7 @@ export class CompactedError extends StoreUnavailableError {
 }
 
 /**
- * The answer was larger than this client accepts. The caller has to request fewer keys at a time.
+ * The response was larger than this client accepts. The caller has to request fewer keys at a time.
  */
 export class AnswerTooLargeError extends StoreUnavailableError {}
 
@@ -290,7 +285,7 @@ export function isPermissionDenied(error: unknown): boolean {
 /** Where a member of etcd runs. */
 export interface MemberLocation {
   readonly id: string;
-  /** Host names or IP addresses, as this machine has to read them: `localhost` is this machine. */
+  /** Host names or IP addresses from this machine's point of view: `localhost` is this machine. */
   readonly hosts: readonly string[];
 }
 

@@ -8,14 +8,14 @@ import type { KeyChange } from './diff.ts';
 
 const maxFormerMachines = 10_000;
 
-/** The records of one kind: a single one, or a map for each part of the key. */
+/** The container for the records of one kind: a single record, or a map for each key part. */
 type Held<Names, T> = Names extends [string, infer Second extends string]
   ? Map<string, Map<KeyParts<Second>[Second], T>>
   : Names extends [string]
     ? Map<string, T>
     : T | null;
 
-/** The fields of the snapshot that follow from the table of kinds. */
+/** The fields of the snapshot that are derived from the table in kinds.ts. */
 type Records = {
   [K in KindName as Kinds[K] extends { field: infer Field extends string } ? Field : never]: Held<
     Kinds[K]['names'],
@@ -58,7 +58,7 @@ export class ClusterModel {
     return this.#records.units.has(name);
   }
 
-  /** @returns the records that have become corrupt */
+  /** Applies changes of keys, and returns those of the changed records that do not parse. */
   apply(
     changes: readonly KeyChange[],
     onChange?: (path: KeyPath) => void,
@@ -82,7 +82,7 @@ export class ClusterModel {
     return corrupt;
   }
 
-  /** @returns the problem of the record; null: it is valid or was removed */
+  /** Stores or removes a record. Returns the parse error if it is malformed, and otherwise null. */
   #put(path: KeyPath, stored: StoredKey | null): string | null {
     if (path.type === 'unknown') return null;
     if (path.type === 'lastCordon') this.#lastCordon = stored?.modRevision ?? 0;
@@ -102,7 +102,7 @@ export class ClusterModel {
     if (machine !== undefined) remember(this.#hostnames, id, machine.hostname);
   }
 
-  /** A failover and `machine forget` leave no record, and may be over before anybody looks. */
+  /** Remembers vanished machines, as a failover or `machine forget` leaves no record behind. */
   #noteGone(path: KeyPath, isRemoved: boolean): void {
     if (path.type !== 'machine' && path.type !== 'assignment' && path.type !== 'loss') return;
     const { machines, losses } = this.#records;
@@ -126,7 +126,7 @@ function noRecords(): Records {
   return Object.fromEntries(fields) as Records;
 }
 
-/** @param record - null removes it. No inner map is left empty. */
+/** Stores a record, or removes it if `record` is null. No inner map is left empty. */
 function putRecord(
   records: Record<string, unknown>,
   field: string,
@@ -143,7 +143,7 @@ function putRecord(
   put(map, name, nested.size === 0 ? null : nested);
 }
 
-/** @param value - null removes the entry */
+/** Sets an entry, or removes it if `value` is null. */
 function put<Key, T>(map: Map<Key, T>, key: Key, value: T | null): void {
   if (value === null) map.delete(key);
   else map.set(key, value);

@@ -18,27 +18,26 @@ const idleCheckMs = 10_000;
 /** How long `open` waits until the cluster has been read completely. */
 const openTimeoutMs = 10_000;
 
-/** A call with retries can take this long. Its late answer is not an outage yet. */
+/** A call with retries can take this long, so a shorter silence is not reported as an outage. */
 const minSilenceMs = 5_000;
 
 interface CachedCluster {
   readonly informer: Informer;
   readonly model: ClusterModel;
   /**
-   * The last snapshot that was returned. null: records have changed since, perhaps at the same
-   * revision.
+   * The last snapshot that was returned. Null if records have changed since, even at its revision.
    */
   lastSnapshot: ClusterSnapshot | null;
 }
 
 /**
- * Keeps one copy of the whole cluster for all its users in this process. The copy is dropped after
- * a minute without listeners and reads, and read again when it is needed.
+ * Caches the whole cluster once for all its users in this process. The cache is dropped after a
+ * minute without listeners and reads, and loaded again when it is needed.
  */
 export class SharedClusterView {
   readonly #options: SharedViewOptions;
   readonly #changed = new Listeners();
-  /** One for each open view whose owner calls `changed`. */
+  /** Has one collector of changed keys for each open view whose owner calls `changed`. */
   readonly #collectors = new Set<ChangedKeys>();
   readonly #closing = new AbortController();
   #cached: CachedCluster | null = null;
@@ -80,7 +79,7 @@ export class SharedClusterView {
     };
   }
 
-  /** Returns false if there is no copy, or if it is cut off from etcd. It makes no copy. */
+  /** Whether the cache shows that a unit does not exist. False unless it is loaded and synced. */
   lacksUnit(name: string): boolean {
     return this.isLoaded() && this.#cached?.model.hasUnit(name) === false;
   }

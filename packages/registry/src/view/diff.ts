@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 import type { KeyEvent, StoredKey } from '../store/store.ts';
 
-/** `stored: null` says that the key was removed. */
+/** A change of one key. `stored` is null if the key was removed. */
 export interface KeyChange {
   readonly key: string;
   readonly stored: StoredKey | null;

@@ -6,19 +6,19 @@ import type { Compare } from '../store/store.ts';
 import type { StoreContext } from './store-context.ts';
 
 /**
- * Keeps writes from changing units during the hold after a restore. A hold begins only with a new
- * record `restore`, so a write that compares the last record without a hold needs no read.
+ * Blocks writes that change units during the hold after a restore. A hold begins only with a new
+ * `restore` record, so a write need not read it: it compares the last revision without a hold.
  */
 export class RestoreHoldGuard {
   readonly #context: StoreContext;
-  /** The mod revision of `restore` when it last had no hold. null: it has to be read. */
+  /** The mod revision of `restore` when it last had no hold. Null if it has to be read. */
   #revision: Revision | null = null;
 
   constructor(context: StoreContext) {
     this.#context = context;
   }
 
-  /** Whether a restore is recorded. That is read only once. */
+  /** Whether the cluster was ever restored. The result is cached, except during a hold. */
   async isRestored(): Promise<boolean> {
     try {
       return (this.#revision ?? (await this.read())) > 0;
@@ -30,7 +30,8 @@ export class RestoreHoldGuard {
 
   /**
    * Returns a compare that fails if a hold has begun since.
-   * @param onlyStops - the write passes until the restore is accepted. Later, the leader could miss it.
+   * @param onlyStops - lets a write that only stops units pass until the restore is accepted. After
+   *   that, the leader could miss it.
    * @throws {RestoreHeldError}
    */
   async compare(onlyStops = false): Promise<Compare> {

@@ -16,7 +16,7 @@ export interface HolderViewOptions extends Omit<
 
 const firstReadMs = 3000;
 
-/** Watches the holders of certificates from its creation until it is closed. */
+/** Watches the records of issued certificates, from its creation until it is closed. */
 export class StoreHolderView implements HolderView {
   readonly #options: HolderViewOptions;
   readonly #informer: Informer;

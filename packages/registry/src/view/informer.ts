@@ -30,7 +30,7 @@ export interface InformerOptions {
   /** The ranges do not overlap. One of them contains the `cluster` key. */
   readonly ranges: readonly KeyRange[];
   readonly clusterKey: string;
-  /** Reports the store's revision after every answer. */
+  /** Reports the store's revision after every response, which reveals a lagging watch. */
   readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -39,7 +39,7 @@ export interface InformerOptions {
    * together. It must not throw.
    */
   readonly apply: (changes: readonly KeyChange[]) => void;
-  /** Every machine has such an informer, so its checks give way to a busy etcd: see `nextLagCheckAt`. */
+  /** Makes lag checks rarer while etcd is busy, for informers that every machine runs. */
   readonly backsOffWhenBusy?: boolean;
   /** Called after all ranges were read again. */
   readonly onRead?: () => void;
@@ -63,12 +63,11 @@ const untrustedRetryMs = 5000;
 const maxDelayMs = 1000;
 
 /**
- * Keeps a copy of some key ranges, like a Kubernetes informer: it lists all keys at one revision
- * and watches from the next one. After an error the watch resumes after the last event. It lists
- * again after a compaction, if the watch cannot be resumed, and every 5 minutes, because etcd
- * servers have lost watch events. If the revision grows while a range is silent (`isWatchStalled`), it
- * compares the newest key of each range and lists again if they differ. During an outage the copy
- * stays as it is.
+ * Caches some key ranges, like a Kubernetes informer: it lists all keys at one revision and watches
+ * from the next one. After an error the watch resumes after the last event. It lists again after a
+ * compaction, if the watch cannot be resumed, and every 5 minutes, because etcd servers have lost
+ * watch events. If the revision grows while a range is silent (`isWatchStalled`), it compares the
+ * newest key of each range and lists again if they differ. An outage leaves the cache as it is.
  */
 export class Informer {
   readonly #options: InformerOptions;
@@ -83,15 +82,12 @@ export class Informer {
   /** The number of streams in a row that opened and broke at once. */
   #shortLived = 0;
   #pageSize = pageSize;
-  /**
-   * The number of the last read that began. `#lastRead` is the number of the last one that was
-   * completed.
-   */
+  /** Counts the full reads that have begun. `#lastRead` is the number of the last completed one. */
   #readsBegun = 0;
   #lastRead = 0;
   #lag: WatchLag | null = null;
   #deliveredAt = -Infinity;
-  /** Boot-clock ms. Infinity: a check is under way. */
+  /** No lag check starts before this monotonic time in ms. Infinity while a check is running. */
   #noCheckUntil = -Infinity;
   #syncedSince: number | null = null;
   #endStream: (() => void) | null = null;
@@ -108,12 +104,12 @@ export class Informer {
     this.#running = this.#run(this.#closing.signal).finally(unsubscribe);
   }
 
-  /** The newest revision that was applied in any range. 0: nothing was read yet. */
+  /** The newest revision that was applied in any range, or 0 before the first read. */
   get revision(): Revision {
     return this.#revision;
   }
 
-  /** All ranges are complete up to this revision. 0: nothing was read yet. */
+  /** All ranges are complete up to this revision. It is 0 before the first read. */
   get completeTo(): Revision {
     return this.#next.length === 0 ? 0 : Math.min(...this.#next) - 1;
   }
@@ -129,7 +125,7 @@ export class Informer {
     return (this.#next[index] ?? 0) > revision;
   }
 
-  /** Boot-clock ms since which the watch has been open without a break. null: it is not open. */
+  /** The monotonic time in ms since which the watch has been open. Null if it is not open. */
   get syncedSince(): number | null {
     return this.#syncedSince;
   }
@@ -139,7 +135,7 @@ export class Informer {
     return this.#changed.add(listener);
   }
 
-  /** Reads everything again soon. @returns the number of that read, for `hasRead` */
+  /** Schedules a full read, and returns its number for `hasRead`. */
   resync(): number {
     this.#mustRead = true;
     this.#endStream?.();
@@ -158,8 +154,7 @@ export class Informer {
   async atLeast(revision: Revision, timeoutMs: number): Promise<void> {
     const isThere = (): boolean => this.#revision > 0 && this.#revision >= revision;
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
-    // If the revision changed only keys outside of these ranges, the watch does not report it. A
-    // new read does.
+    // The watch does not report a revision that changed only other keys, but a full read does.
     if (this.#syncedSince !== null) this.resync();
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
     throw new StoreUnavailableError(
@@ -179,7 +174,7 @@ export class Informer {
     await this.#running;
   }
 
-  /** @returns false: the condition was not met in time, or the informer was closed */
+  /** Waits for a condition. Returns false after the timeout, or if the informer was closed. */
   async #waitUntil(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isTrue()) return true;
     const done = new AbortController();
@@ -245,7 +240,7 @@ export class Informer {
     const first = await identity.read(ranges.map((range) => get(range, { limit: this.#pageSize })));
     const pages = { ranges, revision: first.revision, limit: this.#pageSize };
     const fresh = await readAllPages(store, first.gets, pages);
-    // The `cluster` key was created after this read, by the check of the store's identity.
+    // The identity check has only just created the `cluster` key, so the read is repeated.
     if (!fresh.has(clusterKey)) return this.#read();
     // If etcd was replaced by another store, equal revisions do not mean equal records.
     const trusted = this.#wasUntrusted ? new Map<string, KeyRevisions>() : this.#entries;
@@ -302,9 +297,7 @@ export class Informer {
     });
   }
 
-  /**
-   * Returns a function that applies batches in order. Before removals it checks the `cluster` key.
-   */
+  /** Returns a function that applies batches in order, and checks for a wipe before removals. */
   #deliverer(end: AbortSignal, fail: (error: unknown) => void): (batch: Batch) => void {
     const { identity, ranges, clock } = this.#options;
     const backlog: Batch[] = [];
@@ -351,7 +344,7 @@ export class Informer {
     });
   }
 
-  /** Reads everything again if the watch has missed changes. @returns true: it was not behind */
+  /** Reads everything again if the watch has missed changes. Returns true if it was up to date. */
   async #checkForMissed(): Promise<boolean> {
     const { store, ranges, clock, log } = this.#options;
     try {
@@ -370,7 +363,7 @@ export class Informer {
     return false;
   }
 
-  /** Whether the copy of a range is current. If so, it is marked as complete up to `revision`. */
+  /** Whether the cache of a range is current. If so, it is marked as complete up to `revision`. */
   #isCurrent(index: number, page: RangePage | undefined, revision: Revision): boolean {
     const range = this.#options.ranges[index];
     const next = this.#next[index] ?? 0;

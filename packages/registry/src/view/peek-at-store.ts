@@ -6,10 +6,10 @@ import { get, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 export interface StoreGlance {
-  /** null: the store holds no cluster. */
+  /** Null if the store holds no cluster. */
   readonly clusterId: string | null;
   readonly revision: Revision;
-  /** Those of the machine, by unit. */
+  /** The assignments of the machine, by unit. */
   readonly assignments: ReadonlyMap<string, Assignment>;
 }
 

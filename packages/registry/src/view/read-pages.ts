@@ -2,7 +2,7 @@ import type { Revision } from '@muster/core';
 import { get } from '../store/store.ts';
 import type { KeyRange, RangePage, Store, StoredKey } from '../store/store.ts';
 
-/** Reads the keys of a range that follow a page, at the same revision. undefined: there are none. */
+/** Reads the next page of a range at the same revision. Returns undefined after the last page. */
 async function nextPage(
   store: Store,
   page: RangePage,

@@ -5,7 +5,7 @@ import type { KeyRange, RangePage, Store } from '../store/store.ts';
 import { get } from '../store/store.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
 
-/** All parts of one registry share these. */
+/** The dependencies that all parts of one registry share. */
 export interface StoreContext {
   readonly store: Store;
   readonly identity: StoreIdentityCheck;
@@ -14,7 +14,7 @@ export interface StoreContext {
   readonly log: Log;
 }
 
-/** Reads ranges at one revision. A store that was wiped must not answer that a record is gone. */
+/** Reads ranges at one revision. Fails if the store was wiped, instead of returning no keys. */
 export async function readFenced(
   { store, identity }: StoreContext,
   ranges: readonly KeyRange[],

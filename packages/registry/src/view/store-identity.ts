@@ -18,9 +18,7 @@ import type { Compare, Get, LogPosition, Store, StoredKey, TxnResult } from '../
 import { raftLogFloorOf, raftLogProblem, updateRaftLogRecord } from './store-log.ts';
 import { recordOrNull } from '../records/kind.ts';
 
-/**
- * The version of the layout of keys and records. This musterd refuses a cluster with a newer one.
- */
+/** The version of the layout of keys and records. A cluster with a newer one is refused. */
 const format = 1;
 const saveEveryMs = 10_000;
 
@@ -35,11 +33,11 @@ export interface StoreIdentityOptions {
   /** See `ConnectivityTracker.interruptions`. Default: always 0. */
   readonly interruptions?: () => number;
   /**
-   * Is awaited at each check of a store that seems right. It returns why that must not be used
-   * all the same, or null.
+   * An extra check, which runs whenever the store passes the basic ones. It returns a reason to
+   * distrust the store, or null.
    */
   readonly objection?: (() => Promise<string | null>) | undefined;
-  /** muster runs this etcd, so each restore gives it a new id, and its log need not be known. */
+  /** Whether muster runs this etcd. Each restore then changes its id, so its log is not needed. */
   readonly isEtcdManaged?: boolean | undefined;
 }
 
@@ -49,14 +47,11 @@ interface KnownCluster extends Omit<StoreIdentityRecord, 'log' | 'restore' | 'ac
   revision: Revision;
   restore?: StoreIdentityRecord['restore'];
   actedOn?: Revision | undefined;
-  /** null: it was not read yet. */
+  /** The last known position of etcd's raft log. Null if it was not read yet. */
   log: StoreLogRecord | null;
 }
 
-/**
- * Saved instead of a revision when a store was restored, so that it also stays untrusted after a
- * restart.
- */
+/** Is saved as the revision of a restored store, so that it stays untrusted after a restart. */
 const neverTrusted = Number.MAX_SAFE_INTEGER;
 const acceptRemedy = 'to go on with it, run "musterctl accept" as root on each machine';
 const foundBefore = 'an earlier check found that it was restored from a backup or is another one';
@@ -79,9 +74,9 @@ export class StoreIdentityCheck {
   #known: KnownCluster | null = null;
   #isLoaded = false;
   #hasWarnedOfLog = false;
-  /** What the last check has found besides the `cluster` key and the log. */
+  /** The last check's reason for distrust, other than the `cluster` key and the raft log. */
   #objection: string | null = null;
-  /** Create revision of the `cluster` key. null: this process has not read the key yet. */
+  /** Create revision of the `cluster` key. Null if this process has not read the key yet. */
   #fence: Revision | null = null;
   #distrust: StoreUntrustedError | null = null;
   /** The number of interruptions at the last check. */
@@ -99,7 +94,7 @@ export class StoreIdentityCheck {
     return this.#listeners.add(listener);
   }
 
-  /** The highest revision that was seen. null: the store is not trusted, or was not read yet. */
+  /** The highest revision that was seen. Null if the store is not trusted, or was not read yet. */
   revision(): Revision | null {
     return this.#distrust === null && this.#fence !== null ? (this.#known?.revision ?? null) : null;
   }
@@ -121,7 +116,7 @@ export class StoreIdentityCheck {
     return this.#known ?? {};
   }
 
-  /** Returns what this machine knows of its store, also if that does not answer. */
+  /** Returns the locally saved identity of the store, which needs no connection to etcd. */
   async known(): Promise<StoreIdentityRecord | null> {
     await this.#load();
     return this.#known && recordOf(this.#known);
@@ -154,8 +149,7 @@ export class StoreIdentityCheck {
    */
   async read(reads: readonly Get[]): Promise<Pick<TxnResult, 'gets' | 'revision'>> {
     await this.#load();
-    // This is taken before the read, because an event that arrives meanwhile may be newer than the
-    // answer.
+    // The known revision is taken first, as an event may arrive that is newer than the response.
     const floor = this.#known?.revision ?? 0;
     const { store, keys } = this.#options;
     const { gets, revision } = await store.txn({
@@ -217,7 +211,7 @@ export class StoreIdentityCheck {
     this.#savedRevision = known?.revision ?? 0;
   }
 
-  /** The answer begins with the keys `cluster` and `restore`. */
+  /** Decides whether to trust the store. `gets` begins with the keys `cluster` and `restore`. */
   async #evaluate(
     { gets, revision }: Pick<TxnResult, 'gets' | 'revision'>,
     floor: Revision,
@@ -230,7 +224,7 @@ export class StoreIdentityCheck {
     const storedRestore = gets[1]?.keys[0];
     const restore = recordOrNull(storedRestore && parseRestore(storedRestore));
     const wanted = this.#known?.restore?.id;
-    // The old store may still answer at the same address. That must not end the trust in the new one.
+    // The store from before a restore may still respond. That must not cause lasting distrust.
     const isOther = wanted !== undefined && restore?.id !== wanted;
     if (stored !== null && revision < floor && !isOther) this.#distrustForever();
     const basic = this.#problemWith(stored, revision, floor);
@@ -268,12 +262,12 @@ export class StoreIdentityCheck {
   /** Checks the raft log. It reveals a restore even if the restored store has a higher revision. */
   async #readLog(made: Restore | null): Promise<{ position: LogPosition; problem: string | null }> {
     const { store, keys } = this.#options;
-    // This is taken before the read, so that the position that is read cannot be older.
+    // The known position is taken first, so that the one that is read cannot be older.
     const known = this.#known;
-    // The log of a restored store begins anew, and the record of the restore has identified it.
+    // A restored store starts a new log, and its `restore` record has already identified it.
     const isNew = known === null || (known.restore !== undefined && known.log === null);
     const floor = isNew ? null : raftLogFloorOf(known);
-    // An older musterd may have saved no log. Then only the record of a restore reveals it.
+    // An older musterd may have saved no log position. Then only this record reveals a restore.
     const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
     const position = await store.logPosition(keys.cluster);
     if (position.atMost === undefined) this.#warnOfLog();
@@ -349,7 +343,7 @@ export class StoreIdentityCheck {
 
   #setProblem(problem: string | null): void {
     const before = this.#distrust;
-    // The problem that was found first says more.
+    // Keep the original reason for distrust, which is more specific.
     if (before !== null && problem === foundBefore) return;
     const remedy = problem === this.#objection ? 'see docs/guides/backup.md' : acceptRemedy;
     const message = `the store is not trusted: ${problem}; ${remedy}`;

@@ -3,7 +3,7 @@ import type { LogPosition } from '../store/store.ts';
 
 /** The lowest log position that the known store can have now. See `LogPosition`. */
 interface LogFloor {
-  /** null: the id is not known. */
+  /** etcd's own cluster id, or null if it is not known. */
   readonly etcdCluster: string | null;
   readonly surplus: number;
 }
@@ -12,12 +12,11 @@ export function raftLogFloorOf(known: {
   readonly revision: Revision;
   readonly log: StoreLogRecord | null;
 }): LogFloor {
-  // If the log was never read, one bound is still certain: at that revision it had at least 0
-  // entries.
+  // If the log was never read, the only safe bound is that it had 0 entries at that revision.
   return known.log ?? { etcdCluster: null, surplus: -known.revision };
 }
 
-/** Returns why this is not the known store. null: there is no sign of that. */
+/** Returns why the raft log shows that this is not the known store, or null if it does not. */
 export function raftLogProblem(
   floor: LogFloor,
   { etcdCluster, atMost }: LogPosition,

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 
-/** The total length of the texts that are kept. It is enough for some hundred usual files. */
+/** The total length of the cached files. It is enough for a few hundred typical ones. */
 const maxCharacters = 256 * 1024;
 
-/** The last unit files that came from etcd. The key is their hash, so they are never outdated. */
+/** Caches the unit files last read from etcd. The key is their hash, so they are never stale. */
 export class UnitFileCache {
-  /** hash → text, the oldest first */
+  /** Maps each hash to its text, the oldest first. */
   readonly #texts = new Map<string, string>();
   #characters = 0;
 
@@ -13,7 +13,7 @@ export class UnitFileCache {
     return this.#texts.get(hash);
   }
 
-  /** A damaged text is not kept, so that its repair in etcd takes effect. */
+  /** Caches a file unless it differs from its hash, so that a repair in etcd takes effect. */
   add(hash: string, text: string): void {
     if (this.#texts.has(hash) || text.length > maxCharacters) return;
     if (createHash('sha1').update(text).digest('hex') !== hash) return;

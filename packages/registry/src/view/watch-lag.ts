@@ -5,30 +5,30 @@ import type { Get, KeyRange, RangePage, StoredKey } from '../store/store.ts';
 /** The store has reported a revision that the watch has not reached yet. */
 export interface WatchLag {
   readonly revision: Revision;
-  /** Boot-clock ms at which the lag was noticed. */
+  /** The monotonic time in ms at which the lag was noticed. */
   readonly since: number;
 }
 
 interface WatchProgress {
-  /** The revision in an answer of the store. */
+  /** The revision in a response of the store. */
   readonly revision: Revision;
   /** The revision up to which the watch has delivered everything. */
   readonly completeTo: Revision;
-  /** Boot-clock ms. */
+  /** The current monotonic time in ms. */
   readonly now: number;
 }
 
 /** A watch that lags for this long may be dead, or nothing in its ranges has changed. */
 const silentMs = 5_000;
-/** Events in other ranges show that the watch is not dead, but one range may still have lost some. */
+/** Limits the lag even if other ranges deliver events, because one range may have lost some. */
 const maxLagMs = 15_000;
 /** An etcd that answers within this time is not busy. */
 const promptMs = 50;
-/** The pause is at its longest well before renewals count as unanswered. */
+/** Pause per ms of etcd's delay. The maximum is reached well before lease renewals time out. */
 const pausePerLateMs = 200;
 const maxPauseMs = 25_000;
 
-/** Returns how the watch lags after another answer of the store. null: it does not lag. */
+/** Returns the watch's lag after another response of the store, or null if it does not lag. */
 export function updateWatchLag(
   before: WatchLag | null,
   { revision, completeTo, now }: WatchProgress,
@@ -39,7 +39,7 @@ export function updateWatchLag(
 
 /**
  * Whether the watch has lagged for so long that the store has to be checked for missed changes.
- * @param deliveredAt - boot-clock ms of the last event in any range
+ * @param deliveredAt - monotonic time in ms of the last event in any range
  */
 export function isWatchStalled(lag: WatchLag | null, now: number, deliveredAt: number): boolean {
   if (lag === null) return false;
@@ -47,8 +47,8 @@ export function isWatchStalled(lag: WatchLag | null, now: number, deliveredAt: n
 }
 
 /**
- * Returns when to look for a lag again after a check that found nothing. Each machine makes these
- * checks while anything is written, so in a large cluster they must give way when etcd gets slow.
+ * Returns when to check for lag again after a check that found nothing. Each machine makes these
+ * checks while anything is written, so in a large cluster they must back off when etcd gets slow.
  */
 export function nextLagCheckAt(askedAt: number, answeredAt: number): number {
   const lateMs = Math.max(0, answeredAt - askedAt - promptMs);
@@ -60,9 +60,9 @@ export function getNewestKey(range: KeyRange): Get {
 }
 
 /**
- * Whether the entries have the content of the range. Every write changes the number of its keys or
+ * Whether the cached entries match the range in etcd. Every write changes the number of its keys or
  * its newest revision.
- * @param page - the answer to `getNewestKey`
+ * @param page - the response to `getNewestKey`
  */
 export function matchesCachedRange(
   page: RangePage,
