@@ -35,7 +35,7 @@ import { ConnectivityTracker, renewalGraceMs, withConnectivity } from './store/c
 import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
 import { keysOf } from './records/keys.ts';
-import { StoreMachineLeases } from './presence/machine-leases.ts';
+import { readLeaseAges } from './presence/machine-leases.ts';
 import type { Store, StoreMembers } from './store/store.ts';
 import { newNonce } from './store/nonce.ts';
 import { withObserver } from './store/observed-store.ts';
@@ -164,7 +164,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     proxy: new StoreProxyRegistry(own),
     units: new StoreUnitRegistry({ ...common, view, history }),
     contact,
-    leases: new StoreMachineLeases(store, keys),
+    leases: { ages: (machines) => readLeaseAges(store, keys, machines) },
     presence,
     members: {
       probe,

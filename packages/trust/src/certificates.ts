@@ -11,7 +11,7 @@ import {
   serverUrl,
 } from './names.ts';
 import { beginningOf, certificateLifeMs } from './validity.ts';
-import { createAuthority, sign, signWithBeginning } from './x509.ts';
+import { createAuthority, sign, signWithStartTime } from './x509.ts';
 
 /** CAs are valid from 2000: they cannot be renewed, so a clock that is ahead must not matter. */
 const authorityBeginning = Date.UTC(2000, 0);
@@ -61,7 +61,7 @@ export async function issue(
 
 /** Signs a certificate again so that it is already valid at `now`. All else stays, also its end. */
 export function backdate(authority: Authority, cert: string, now: number): Promise<string> {
-  return signWithBeginning(authority, cert, Math.min(beginningOf(cert), now - backdateMs));
+  return signWithStartTime(authority, cert, Math.min(beginningOf(cert), now - backdateMs));
 }
 
 function dnsNamesOf({ name, role, hostname }: Holder): string[] {

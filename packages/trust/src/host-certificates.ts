@@ -1,5 +1,5 @@
 import type { Authority } from '@muster/core';
-import { createSerial, nodeCrypto } from './keys.ts';
+import { createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 import { createAuthority } from './x509.ts';
 
@@ -28,7 +28,7 @@ export async function issueForHost(
   const signer = await importKeys(authority.key);
   const publicKey = new x509.PublicKey(spki.toString('base64'));
   const cert = await x509.X509CertificateGenerator.create({
-    serialNumber: createSerial(0),
+    serialNumber: createSerialNumber(0),
     subject: [{ O: ['muster'] }, ...commonNameOf(host)],
     issuer: new x509.X509Certificate(authority.cert).subjectName,
     notBefore: new Date(now - dayMs),

@@ -26,6 +26,6 @@ export function fingerprintOf(cert: string): string {
   return sha256(publicKeyOf(cert));
 }
 
-export function createSerial(generation: number): string {
+export function createSerialNumber(generation: number): string {
   return serialOf(generation, nodeCrypto().randomBytes(12).toString('hex'));
 }

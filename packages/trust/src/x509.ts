@@ -1,6 +1,6 @@
 import { generationOf, InvalidInputError } from '@muster/core';
 import type { Authority } from '@muster/core';
-import { createKey, createSerial, nodeCrypto } from './keys.ts';
+import { createKey, createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 
 /** The fields of a certificate. Times are in ms since the epoch. */
@@ -25,7 +25,7 @@ export async function createAuthority(
   const key = createKey();
   const keys = await importKeys(key);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: createSerial(0),
+    serialNumber: createSerialNumber(0),
     name: [{ O: ['muster'] }, { CN: [commonName] }],
     notBefore: new Date(from),
     notAfter: new Date(until),
@@ -51,7 +51,7 @@ export async function sign(authority: Authority, content: CertificateContent): P
   ];
   const serves = names.length > 0;
   const cert = await x509.X509CertificateGenerator.create({
-    serialNumber: createSerial(content.generation),
+    serialNumber: createSerialNumber(content.generation),
     subject: [{ O: ['muster'] }, { OU: [content.role] }, { CN: [content.commonName] }],
     issuer: new x509.X509Certificate(authority.cert).subjectName,
     notBefore: new Date(content.from),
@@ -71,7 +71,7 @@ export async function sign(authority: Authority, content: CertificateContent): P
 }
 
 /** Returns a copy of a certificate of this CA that is valid from another time. */
-export async function signWithBeginning(
+export async function signWithStartTime(
   authority: Authority,
   pem: string,
   from: number,
@@ -79,7 +79,7 @@ export async function signWithBeginning(
   const x509 = loadX509();
   const former = new x509.X509Certificate(pem);
   const cert = await x509.X509CertificateGenerator.create({
-    serialNumber: createSerial(generationOf(former.serialNumber)),
+    serialNumber: createSerialNumber(generationOf(former.serialNumber)),
     subject: former.subjectName,
     issuer: former.issuerName,
     notBefore: new Date(from),

@@ -166,9 +166,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
 
     areInPlace: (entries: readonly EntryPlacement[]): boolean[] => entries.map(isInPlace),
 
-    /**
-     * Reads slices into the buffer. Returns for each whether that worked and the size was right.
-     */
+    /** Reads slices into the buffer. Returns for each whether it worked and the size fit. */
     read(parts: readonly (FileSlice & { readonly size: number })[]): boolean[] {
       let at = 0;
       return parts.map(({ path, offset, length, size }) => {

@@ -36,15 +36,15 @@ export class StoreLayout {
 
 /** Names a stored file by hash, size and mode. A manifest with a wrong size thus finds none. */
 export function objectName(file: FileEntry): string {
-  return `${contentKey(file)}.${file.isExecutable ? 'x' : 'f'}`;
+  return `${fileContentKey(file)}.${file.isExecutable ? 'x' : 'f'}`;
 }
 
-export function contentKey({ sha256, size }: FileEntry): string {
+export function fileContentKey({ sha256, size }: FileEntry): string {
   return `${sha256}.${size}`;
 }
 
 /** Returns the same file entry with its executable bit flipped. */
-export function withOtherMode(file: FileEntry): FileEntry {
+export function withExecBitFlipped(file: FileEntry): FileEntry {
   return { ...file, isExecutable: !file.isExecutable };
 }
 

@@ -3,11 +3,11 @@ import type { FileEntry } from '@muster/core/files';
 import { batchesOf, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskWorker } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
-import { Checksum } from '../stream/checksum.ts';
+import { FileHasher } from '../stream/file-hasher.ts';
 import { brokenStreamError, streamTooLongError } from '../stream/inflate.ts';
 import { fileMismatchError } from '../stream/pack.ts';
 import { MtimeAllocator } from './mtime-allocator.ts';
-import { contentKey, objectName, withOtherMode } from './layout.ts';
+import { fileContentKey, objectName, withExecBitFlipped } from './layout.ts';
 import type { StoreLayout } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
@@ -36,9 +36,9 @@ export class ObjectStore {
   async findMissing(files: readonly FileEntry[]): Promise<MissingObjects> {
     const corruptFiles: CorruptFile[] = [];
     const absent = firstOfEach(await this.#absent(files, corruptFiles), objectName);
-    const absentTwins = await this.#absent(absent.map(withOtherMode), corruptFiles);
-    const nowhere = new Set(absentTwins.map(contentKey));
-    const toFetch = absent.filter((file) => nowhere.delete(contentKey(file)));
+    const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);
+    const nowhere = new Set(absentTwins.map(fileContentKey));
+    const toFetch = absent.filter((file) => nowhere.delete(fileContentKey(file)));
     const fetched = new Set(toFetch);
     return { toFetch, toCopy: absent.filter((file) => !fetched.has(file)), corruptFiles };
   }
@@ -55,7 +55,7 @@ export class ObjectStore {
     onWritten: (written: SpaceNeeded) => Promise<void>,
   ): Promise<void> {
     const spare = this.#layout.spare();
-    const checksum = new Checksum();
+    const checksum = new FileHasher();
     let [index, offset] = [0, 0];
     /** Stores one batch from the beginning of `bytes`, and returns the rest. */
     const store = async (bytes: Uint8Array): Promise<Uint8Array> => {
@@ -142,7 +142,7 @@ export class ObjectStore {
   /** Removes the objects that no tree has used for `unusedMs`, except for those of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
     const names = new Set(
-      kept.flatMap((file) => [objectName(file), objectName(withOtherMode(file))]),
+      kept.flatMap((file) => [objectName(file), objectName(withExecBitFlipped(file))]),
     );
     return this.#disk.run('prune', this.#layout.objects, unusedMs, names);
   }

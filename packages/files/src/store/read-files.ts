@@ -1,7 +1,7 @@
 import type { FileEntry } from '@muster/core/files';
 import { diskBatchLimits } from '../disk/disk.ts';
 import type { DiskWorker } from '../disk/disk.ts';
-import { Checksum } from '../stream/checksum.ts';
+import { FileHasher } from '../stream/file-hasher.ts';
 
 /** A stored file that is missing, cannot be read, or has other bytes than its entry says. */
 export interface CorruptFile {
@@ -28,7 +28,7 @@ export async function* readVerifiedFiles(
   pathOf: (file: FileEntry) => string,
   onCorrupt: (corrupt: CorruptFile) => Promise<void> | void,
 ): AsyncGenerator<Uint8Array> {
-  const checksum = new Checksum();
+  const checksum = new FileHasher();
   let rotten: FileEntry | null = null;
   for (const batch of readBatches(files)) {
     const parts = batch.map(({ file, ...part }) => ({

@@ -20,7 +20,7 @@ import type {
 import { DiskWorker, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
-import { contentKey, pathInTree, StoreLayout, withOtherMode } from './layout.ts';
+import { fileContentKey, pathInTree, StoreLayout, withExecBitFlipped } from './layout.ts';
 import { ReadWriteLock } from './lock.ts';
 import { ObjectStore } from './objects.ts';
 import type { MissingObjects } from './objects.ts';
@@ -239,7 +239,7 @@ class DiskTreeStore implements TreeStore {
         progress?.((present += written.bytes));
         return onWritten(written);
       });
-      await this.#objects.copy(plan.toCopy, withOtherMode, onCorrupt, onWritten);
+      await this.#objects.copy(plan.toCopy, withExecBitFlipped, onCorrupt, onWritten);
       const renew = (file: FileEntry): Promise<void> =>
         this.#objects.copy([file], (same) => same, onCorrupt, onWritten);
       await abortable(this.#lock.shared(nothing), signal);
@@ -266,11 +266,11 @@ class DiskTreeStore implements TreeStore {
     if (missing.length === 0) return;
     const { selection, chunks } = await abortable(open(selectionOf(manifest, missing)), signal);
     const files = selectedFiles(manifest, selection);
-    const wanted = new Map(missing.map((file) => [contentKey(file), file]));
+    const wanted = new Map(missing.map((file) => [fileContentKey(file), file]));
     const kept = new Set<FileEntry>();
     // A file in the stream can replace a missing one with the same content, whatever its mode.
     const arriving = files.map((file) => {
-      const key = contentKey(file);
+      const key = fileContentKey(file);
       const same = wanted.get(key);
       if (same === undefined) return file;
       const standIn = { ...file, isExecutable: same.isExecutable };

@@ -6,7 +6,7 @@ import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/fi
 import { batchesOf, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
 import type { DiskWorker } from '../disk/disk.ts';
 import type { EntryPlacement } from '../disk/operations.ts';
-import { pathInTree, withOtherMode } from './layout.ts';
+import { pathInTree, withExecBitFlipped } from './layout.ts';
 import type { StoreLayout } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
@@ -123,7 +123,7 @@ export class TreeFolder {
       const found = await this.#disk.run('inodes', paths);
       return paths.filter((_, i) => inodes.has(found[i] ?? -1n));
     };
-    const objects = corruptFiles.flatMap(({ file }) => [file, withOtherMode(file)]);
+    const objects = corruptFiles.flatMap(({ file }) => [file, withExecBitFlipped(file)]);
     for (const path of await corruptPathsOf(objects.map((file) => this.#layout.object(file)))) {
       await this.#disk.run('remove', path);
       await this.#disk.run('syncFolders', [this.#layout.objects]);

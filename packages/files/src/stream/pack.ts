@@ -2,7 +2,7 @@ import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
-import { Checksum } from './checksum.ts';
+import { FileHasher } from './file-hasher.ts';
 
 /** Returns the content of a file in pieces, which the caller may keep. */
 export type ReadContent = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -39,7 +39,7 @@ async function* contents(
   read: ReadContent,
   progress: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
-  const checksum = new Checksum();
+  const checksum = new FileHasher();
   let batch: Uint8Array[] = [];
   let [done, sent] = [0, 0];
   const takeBatch = (): Uint8Array => {

@@ -12,7 +12,11 @@ import type {
   UnitWriteResult,
 } from '@muster/core';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeCredential, formerSlotOf, parseCredential } from '../records/discovery-codec.ts';
+import {
+  encodeCredential,
+  formerValueSlotOf,
+  parseCredential,
+} from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put, remove } from '../store/store.ts';
@@ -73,7 +77,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const nonce = newNonce();
     const record = encodeCredential(write, nonce);
     const expect = new Map([[key, previous?.modRevision ?? 0]]);
-    const slot = formerSlotOf(write);
+    const slot = formerValueSlotOf(write);
     // The former value is written first, because two values may not fit into one request. No record
     // points to its slot until the second write.
     if (slot !== undefined && typeof former === 'object') {

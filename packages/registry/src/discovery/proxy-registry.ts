@@ -46,9 +46,11 @@ export class StoreProxyRegistry implements ProxyRegistry {
       }
       this.#doubtsUntil = Math.min(this.#doubtsUntil, clock.monotonic() + othersReturnMs);
       if (this.#wanted.size === 0) return;
-      this.#writeInTurn().catch((err: unknown) => {
-        log.debug({ err }, 'could not move the records of the proxy to the new lease');
-      });
+      this.#writing
+        .run(() => this.#write())
+        .catch((err: unknown) => {
+          log.debug({ err }, 'could not move the records of the proxy to the new lease');
+        });
     });
   }
 
@@ -65,7 +67,7 @@ export class StoreProxyRegistry implements ProxyRegistry {
       wanted.set(keys.proxy(machineId), JSON.stringify(report));
     }
     this.#wanted = wanted;
-    return this.#writeInTurn();
+    return this.#writing.run(() => this.#write());
   }
 
   async portsInUse(): Promise<ReadonlySet<number>> {
@@ -93,10 +95,6 @@ export class StoreProxyRegistry implements ProxyRegistry {
       }
     }
     return used;
-  }
-
-  #writeInTurn(): Promise<void> {
-    return this.#writing.run(() => this.#write());
   }
 
   async #write(): Promise<void> {

@@ -103,7 +103,7 @@ export async function rejectAfter<T>(ms: number, call: Promise<T>): Promise<T> {
  * its calls and watches.
  * @throws {Error} if the stream does not have exactly that one listener
  */
-export function removeEtcd3ErrorListener(stream: object): void {
+export function removeEtcd3ErrorListener(stream: object): asserts stream is Duplex {
   if (!(stream instanceof Duplex) || stream.listenerCount('error') !== 1)
     throw new Error('this version of etcd3 handles the errors of a stream in another way');
   stream.removeAllListeners('error');

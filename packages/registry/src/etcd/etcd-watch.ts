@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream';
 import type {
   IDuplexStream,
   IWatchCreateRequest,
@@ -26,23 +27,11 @@ interface EtcdWatchOptions {
 
 type Stream = IDuplexStream<IWatchRequest, IWatchResponse>;
 
-/** The stream is a Readable of grpc-js, but etcd3's type does not say so. */
-interface Pausable {
-  pause(): void;
-  resume(): void;
-}
-
 /**
  * Opens one watch stream of etcd's own protocol. etcd3's Watcher is not used: it resumes from the
  * revision of the last response instead of the last event, and so loses events.
  */
-export function openEtcdWatch(options: EtcdWatchOptions): Watch {
-  const watch = new EtcdWatch(options);
-  watch.open();
-  return watch;
-}
-
-class EtcdWatch implements Watch {
+export class EtcdWatch implements Watch {
   readonly #options: EtcdWatchOptions;
   /** Maps etcd's watch id to the index of the watched range in `requests`. */
   readonly #ranges = new Map<number, number>();
@@ -51,18 +40,15 @@ class EtcdWatch implements Watch {
    * response into fragments, and the next one may contain more events of the same transaction.
    */
   readonly #partial = new Map<number, readonly KeyEvent[]>();
-  #stream: Stream | null = null;
+  #stream: (Stream & Duplex) | null = null;
   #isOpen = false;
   #isOver = false;
   #isPaused = false;
-  #watchdog: NodeJS.Timeout | undefined;
+  readonly #watchdog: NodeJS.Timeout;
 
   constructor(options: EtcdWatchOptions) {
     this.#options = options;
-  }
-
-  open(): void {
-    const { client, onOpenTimeout, openWithinMs } = this.#options;
+    const { client, onOpenTimeout, openWithinMs } = options;
     this.#watchdog = setTimeout(() => {
       this.#fail(new Error(`it was not opened within ${openWithinMs / 1000} s`));
       onOpenTimeout();
@@ -83,12 +69,12 @@ class EtcdWatch implements Watch {
 
   pause(): void {
     this.#isPaused = true;
-    if (this.#stream !== null) pausable(this.#stream).pause();
+    this.#stream?.pause();
   }
 
   resume(): void {
     this.#isPaused = false;
-    if (this.#stream !== null) pausable(this.#stream).resume();
+    this.#stream?.resume();
   }
 
   #attach(stream: Stream): void {
@@ -97,7 +83,7 @@ class EtcdWatch implements Watch {
       .on('error', (error) => this.#fail(error))
       .on('end', () => this.#fail(new Error('etcd ended the stream')))
       .on('data', (answer) => this.#onData(answer));
-    if (this.#isPaused) pausable(stream).pause();
+    if (this.#isPaused) stream.pause();
     this.#stream = stream;
     if (this.#isOver) return this.close();
     for (const request of this.#options.requests) {
@@ -200,13 +186,4 @@ export const requireLeader: Interceptor = (options, nextCall) => {
 /** Narrows the type: grpc-js accepts any call that it has created, but its types demand a class. */
 function isIntercepting(call: object): call is ReturnType<Interceptor> {
   return 'start' in call && 'halfClose' in call;
-}
-
-function pausable(stream: Stream): Pausable {
-  if (isPausable(stream)) return stream;
-  throw new Error('a watch stream of etcd3 cannot be paused');
-}
-
-function isPausable(stream: Stream): stream is Stream & Pausable {
-  return 'pause' in stream && 'resume' in stream;
 }

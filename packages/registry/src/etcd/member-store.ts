@@ -4,7 +4,7 @@ import { callDeadlineMs, connect, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { rangeRequestBounds } from './etcd-messages.ts';
-import { openEtcdWatch } from './etcd-watch.ts';
+import { EtcdWatch } from './etcd-watch.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { readLogPosition } from './log-position.ts';
 import { sendTxn } from './raw-calls.ts';
@@ -116,7 +116,7 @@ export class MemberStore implements Member {
 
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {
     const connection = this.#connect();
-    return openEtcdWatch({
+    return new EtcdWatch({
       client: connection.client.watchClient,
       requests: ranges.map(({ range, from, withBefore = false }) => ({
         ...rangeRequestBounds(range),

@@ -3,11 +3,13 @@ import {
   InvalidInputError,
   linkSignals,
   StoreUnavailableError,
+  withTimeout,
 } from '@muster/core';
 import type { ChangeBatch, History, HistoryQuery, HistoryReader, Revision } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { findHistoryEnd } from './history-end.ts';
 import { CompactedError, get, oneKey } from '../store/store.ts';
+import type { Watch } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 interface StoreHistoryOptions extends StoreContext {
@@ -70,27 +72,23 @@ export class StoreHistory implements History {
    * early. This one watches the `cluster` key, which always exists: if etcd has never compacted,
    * the first event of that key arrives instead of the error.
    */
-  #oldest(): Promise<Revision> {
+  async #oldest(): Promise<Revision> {
     const { store, keys, clock } = this.#options;
-    const answered = new AbortController();
-    return new Promise((resolve, reject) => {
-      const watch = store.watch([{ range: oneKey(keys.cluster), from: 1 }], {
+    let watch: Watch | undefined;
+    const reported = new Promise<Revision>((resolve, reject) => {
+      watch = store.watch([{ range: oneKey(keys.cluster), from: 1 }], {
         opened: () => undefined,
-        events: () => settle(() => resolve(1)),
-        failed: (error) =>
-          settle(() => {
-            if (error instanceof CompactedError && error.oldest !== null) resolve(error.oldest);
-            else reject(error);
-          }),
-      });
-      const settle = (how: () => void): void => {
-        how();
-        answered.abort();
-        watch.close();
-      };
-      void clock.sleep(oldestTimeoutMs, answered.signal).then(() => {
-        settle(() => reject(new StoreUnavailableError('etcd does not report its oldest revision')));
+        events: () => resolve(1),
+        failed: (error) => {
+          if (error instanceof CompactedError && error.oldest !== null) resolve(error.oldest);
+          else reject(error);
+        },
       });
     });
+    const oldest = await withTimeout(reported, oldestTimeoutMs, clock).finally(() =>
+      watch?.close(),
+    );
+    if (oldest !== null) return oldest;
+    throw new StoreUnavailableError('etcd does not report its oldest revision');
   }
 }

@@ -198,9 +198,8 @@ export class StoreLeadership implements Leadership {
     return outcomes.map(toResult).findLast((result) => result !== 'committed') ?? 'committed';
   }
 
-  async #one(change: ConditionalWrite): Promise<CommitResult> {
-    const [outcome] = await this.#enqueueWrites([change]);
-    return outcome === undefined ? 'not-leader' : toResult(outcome);
+  #one(change: ConditionalWrite): Promise<CommitResult> {
+    return this.#all([change]);
   }
 
   async endLosses(losses: readonly Loss[]): Promise<void> {

@@ -2,7 +2,7 @@ import type { AddressChange, AuditEntry, PlacementChange, Revision } from '@must
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdTxnLimits } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import { encodeAddress, homeOperation } from '../records/discovery-codec.ts';
+import { encodeAddress, putOrRemoveHome } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
@@ -22,7 +22,7 @@ export function placementWrite(
   const key = keys.placement(unit);
   const ops: (Put | Delete)[] = [
     // A sticky unit's home comes first, so that no part of a split write assigns it without one.
-    ...(home === undefined ? [] : [homeOperation(keys.home(unit), home, nonce)]),
+    ...(home === undefined ? [] : [putOrRemoveHome(keys.home(unit), home, nonce)]),
     ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
       // `Object.assign` is used because a field after a spread is ten times slower on Node 20.

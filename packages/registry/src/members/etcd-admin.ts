@@ -7,7 +7,7 @@ import { NoticeRecords } from './notice-records.ts';
 import { MemberData } from './member-data.ts';
 import { RaftMembers } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
-import { TurnStore } from './turn-store.ts';
+import { ServerTurnStore } from './turn-store.ts';
 
 /** A connection to etcd, with all that is needed to add and remove machines. */
 export interface EtcdAdmin {
@@ -17,7 +17,7 @@ export interface EtcdAdmin {
   readonly maintenance: EtcdMaintenance;
   readonly survey: MemberSurvey;
   readonly notices: NoticeRecords;
-  readonly turns: TurnStore;
+  readonly turns: ServerTurnStore;
   readonly users: EtcdUsers;
   /** Opens a reader for the data of the member with this client URL. */
   readonly dataAt: (endpoint: string) => MemberData;
@@ -33,7 +33,7 @@ export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: str
     maintenance: new EtcdMaintenance(store),
     survey: new MemberSurvey(store, options.prefix),
     notices: new NoticeRecords(store, options.prefix),
-    turns: new TurnStore(store, options.prefix),
+    turns: new ServerTurnStore(store, options.prefix),
     users: new EtcdUsers(store, options.prefix),
     dataAt: (endpoint) => new MemberData(store.connectTo(endpoint), endpoint, options.prefix),
   };

@@ -3,7 +3,7 @@ import type { Fields, Revision } from '@muster/core';
 import type { ServerHealth, ServerTurn } from '@muster/core/recovery';
 import { strayReasons } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
-import { parseTurn } from '../records/maintenance-codec.ts';
+import { parseServerTurn } from '../records/maintenance-codec.ts';
 import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
 import * as field from '../records/fields.ts';
@@ -89,7 +89,7 @@ export class RosterStore {
     }
     const servers = stored === undefined ? [] : parseServers(stored);
     const storedTurn = keys.find(({ key }) => key === this.#turnKey);
-    const turn = recordOrNull(storedTurn && parseTurn(storedTurn)) ?? undefined;
+    const turn = recordOrNull(storedTurn && parseServerTurn(storedTurn)) ?? undefined;
     const health = new Map<string, ServerHealth>();
     for (const { value } of keys.filter(({ key }) => key.startsWith(this.#healthKey('')))) {
       const parsed = parseRecord(value, readHealth);

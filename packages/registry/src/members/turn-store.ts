@@ -3,15 +3,16 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { ServerTurn } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import type { Keys } from '../records/keys.ts';
-import { encodeTurn } from '../records/maintenance-codec.ts';
+import { encodeServerTurn } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, oneKey, put, remove } from '../store/store.ts';
 import type { Compare, Delete, Put, Store } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 import type { Roster } from './roster.ts';
+import { recordOrNull } from '../records/kind.ts';
 
 /** Stores whose turn it is to restart or defragment etcd. All methods throw as `Store.txn`. */
-export class TurnStore {
+export class ServerTurnStore {
   readonly #store: Store;
   readonly #prefix: string;
   readonly #keys: Keys;
@@ -43,7 +44,7 @@ export class TurnStore {
         unchanged(`${this.#prefix}/roster/servers`, roster.modRevision),
         ...roster.servers.map(({ machine }) => unchanged(departureKey(this.#prefix, machine))),
       ],
-      success: [put(keys.serverTurn, encodeTurn(turn)), put(keys.lastCordon, mark)],
+      success: [put(keys.serverTurn, encodeServerTurn(turn)), put(keys.lastCordon, mark)],
       failure: [get(oneKey(keys.lastCordon))],
     });
     return succeeded || gets[0]?.keys[0]?.value === mark;
@@ -55,15 +56,14 @@ export class TurnStore {
   }
 
   fail(turn: ServerTurn, problem: string): Promise<void> {
-    return this.#change(turn, put(this.#keys.serverTurn, encodeTurn({ ...turn, problem })));
+    return this.#change(turn, put(this.#keys.serverTurn, encodeServerTurn({ ...turn, problem })));
   }
 
   /** Returns when a server last disarmed etcd's quota alarm, in ms since the epoch, or 0. */
   async disarmedAt(): Promise<number> {
     const range = oneKey(`${this.#prefix}/roster/disarmed`);
     const stored = (await this.#store.txn({ success: [get(range)] })).gets[0]?.keys[0];
-    const parsed = stored && parseRecord(stored.value, (f) => f.amount('at'));
-    return parsed?.type === 'parsed' ? parsed.record : 0;
+    return recordOrNull(stored && parseRecord(stored.value, (f) => f.amount('at'))) ?? 0;
   }
 
   async noteDisarmed(at: number): Promise<void> {

@@ -28,7 +28,11 @@ const homeCodec = namedCodec<Home, 'unit'>('unit', {
 export const parseHome = homeCodec.parse;
 
 /** Returns the operation that stores a home, or removes the record if `home` is null. */
-export function homeOperation(key: string, home: HomeContent | null, nonce: string): Put | Delete {
+export function putOrRemoveHome(
+  key: string,
+  home: HomeContent | null,
+  nonce: string,
+): Put | Delete {
   return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
 }
 
@@ -43,7 +47,7 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
     restartRevision,
     restartsImports,
     certificate,
-    formerSlot: formerSlotOf(write),
+    formerSlot: formerValueSlotOf(write),
     isOnTrial: isOnTrial === true || undefined,
     rollback,
     nonce,
@@ -51,7 +55,7 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
 }
 
 /** Picks which of two slots holds the previous value: a new one goes to the slot not in use. */
-export function formerSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
+export function formerValueSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
   if (former === 'same') return previous?.formerSlot;
   return former && (previous?.formerSlot === 'a' ? 'b' : 'a');
 }

@@ -9,7 +9,7 @@ import { namedKind, pairedKind, singleKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
 import { parseLimits, parseProject, parseRevision } from './project-codec.ts';
-import { parseMaintenance, parseTurn } from './maintenance-codec.ts';
+import { parseMaintenance, parseServerTurn } from './maintenance-codec.ts';
 import { parseMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
 import { parseRelease, parseRestore } from './restore-codec.ts';
@@ -104,7 +104,7 @@ export const kinds = {
     field: 'releases',
     changed: 'states',
   }),
-  serverTurn: singleKind('roster/turn', parseTurn, { field: 'serverTurn' }),
+  serverTurn: singleKind('roster/turn', parseServerTurn, { field: 'serverTurn' }),
   keepers: singleKind('keepers', parseKeepers, { field: 'keepers' }),
   tree: namedKind(['tree', 'digest'], parseTree, { field: 'trees' }),
   copy: pairedKind(['copy', 'machine', 'digest'], parseCopy, { field: 'treeCopies' }),

@@ -69,9 +69,10 @@ export function encodeMaintenance(
   return JSON.stringify({ ...pickFields(maintenanceFields, { ...record, futileReboots }), nonce });
 }
 
-export const { encodeWithoutNonce: encodeTurn, parse: parseTurn } = plainCodec<ServerTurn>({
-  machine: field.text,
-  work: field.oneOf(['restart', 'defragment']),
-  isConfirmed: field.flag,
-  problem: field.optional(field.text),
-});
+export const { encodeWithoutNonce: encodeServerTurn, parse: parseServerTurn } =
+  plainCodec<ServerTurn>({
+    machine: field.text,
+    work: field.oneOf(['restart', 'defragment']),
+    isConfirmed: field.flag,
+    problem: field.optional(field.text),
+  });

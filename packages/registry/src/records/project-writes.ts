@@ -5,7 +5,7 @@ import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 import { etcdTxnLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
-import { homeOperation } from './discovery-codec.ts';
+import { putOrRemoveHome } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
 import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
 import { unitRecordWrite } from './unit-writes.ts';
@@ -85,7 +85,7 @@ export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[]
     case 'homes':
       return step.writes.map(({ unit, home, expect: revision }) => {
         const nonce = newNonce();
-        const ops = [homeOperation(keys.home(unit), home, nonce)];
+        const ops = [putOrRemoveHome(keys.home(unit), home, nonce)];
         return { expect: new Map([[keys.home(unit), revision], ...expect]), ops, nonce };
       });
     case 'progress':

@@ -4,14 +4,14 @@ import { encodeHolder } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
 import { encodeChange } from './change-codec.ts';
 import * as codec from './codec.ts';
-import { encodeAddress, encodeCredential, homeOperation } from './discovery-codec.ts';
+import { encodeAddress, encodeCredential, putOrRemoveHome } from './discovery-codec.ts';
 import { keysOf } from './keys.ts';
 import type { RecordKind, RecordOf } from './kind.ts';
 import { kinds } from './kinds.ts';
 import type { KindName, Kinds } from './kinds.ts';
 import { encodeLeader } from './leader-codec.ts';
 import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
-import { encodeMaintenance, encodeTurn } from './maintenance-codec.ts';
+import { encodeMaintenance, encodeServerTurn } from './maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './move-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
 import { encodeRestore, releaseWrite } from './restore-codec.ts';
@@ -52,7 +52,7 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   unit: (unit, nonce) => codec.encodeUnit({ ...unit, file }, nonce),
   file: String,
   placement: codec.encodePlacement,
-  home: (home, nonce) => valueOf(homeOperation('', home, nonce)),
+  home: (home, nonce) => valueOf(putOrRemoveHome('', home, nonce)),
   runs: encodeRuns,
   timer: encodeTimer,
   change: encodeChange,
@@ -73,7 +73,7 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
     const write = releaseWrite(keys, release);
     return valueOf(write.ops[0]).replace(String(write.nonce), nonce);
   },
-  serverTurn: encodeTurn,
+  serverTurn: encodeServerTurn,
   keepers: encodeKeepers,
   tree: encodeTree,
   copy: () => '{}',

@@ -1,14 +1,14 @@
-import { readCheckState, readCrash, readExit, runStages } from '@muster/core';
-import type { Fields, StateReport, UnitState } from '@muster/core';
+import { parseRecord, readCheckState, readCrash, readExit, runStages } from '@muster/core';
+import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
 import { timerStateFields } from './timer-codec.ts';
 import * as field from './fields.ts';
-import { unitOnMachineCodec } from './table-codec.ts';
+import type { StoredKey } from '../store/store.ts';
 
-export const { parse: parseState } = unitOnMachineCodec<UnitState>({
-  loadState: field.text,
-  activeState: field.text,
-  subState: field.text,
-  result: field.nullable(field.text),
+type OptionalName = {
+  [Name in keyof UnitState]-?: undefined extends UnitState[Name] ? Name : never;
+}[keyof UnitState];
+
+const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   isSkipped: field.trueOrAbsent,
   exit: field.optional(field.objectWith(readExit)),
   flapping: field.optional(field.count),
@@ -30,14 +30,34 @@ export const { parse: parseState } = unitOnMachineCodec<UnitState>({
       excerpt: field.optional(field.text),
     }),
   ),
-  problem: field.nullable(field.text),
   problemDetails: readProblemDetails,
-  since: field.amount,
-  bootId: field.text,
-  invocationId: field.nullable(field.text),
-  hash: field.text,
-  answers: field.count,
 });
+
+/** States are read often, so the required fields are in a literal, which is faster than a table. */
+export function parseState(
+  at: Pick<UnitState, 'unit' | 'machine'>,
+  stored: StoredKey,
+): Parsed<UnitState> {
+  return parseRecord(stored.value, (f) => {
+    const state = {
+      unit: at.unit,
+      machine: at.machine,
+      loadState: f.text('loadState'),
+      activeState: f.text('activeState'),
+      subState: f.text('subState'),
+      result: f.textOrNull('result'),
+      problem: f.textOrNull('problem'),
+      since: f.amount('since'),
+      bootId: f.text('bootId'),
+      invocationId: f.textOrNull('invocationId'),
+      hash: f.text('hash'),
+      answers: f.count('answers'),
+      modRevision: stored.modRevision,
+    };
+    addOptionalFields(f, state);
+    return state;
+  });
+}
 
 /** States are written often, and this literal is a quarter faster than encoding by the table. */
 export function encodeState(s: StateReport): string {

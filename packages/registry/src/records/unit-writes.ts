@@ -4,7 +4,7 @@ import { put } from '../store/store.ts';
 import { encodeLoss, encodeUnit } from './codec.ts';
 import { recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
-import { homeOperation } from './discovery-codec.ts';
+import { putOrRemoveHome } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
 
 /** Writes a unit together with its file, or destroys it. */
@@ -33,6 +33,6 @@ export function homesWrite(keys: Keys, homes: readonly HomeWrite[]): Conditional
     expected.set(keys.home(unit), expect);
     if (placementRevision !== undefined) expected.set(keys.placement(unit), placementRevision);
   }
-  const ops = homes.map(({ unit, home }) => homeOperation(keys.home(unit), home, nonce));
+  const ops = homes.map(({ unit, home }) => putOrRemoveHome(keys.home(unit), home, nonce));
   return { expect: expected, ops, nonce };
 }

@@ -1,7 +1,7 @@
 import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import { AnswerTooLargeError, CompactedError, LeaseGoneError, NoAnswerError } from './store.ts';
-import type { Grant, Renewal, Store, Watch, WatchListener, WatchRange } from './store.ts';
+import type { Grant, Renewal, Store } from './store.ts';
 
 /**
  * A process that is registered or leads renews a lease at least every 2 s. After a longer gap
@@ -199,29 +199,22 @@ export function withConnectivity(contact: ConnectivityTracker, store: Store): St
     logPosition: (key) => contact.record(store.logPosition(key)),
     // Not recorded: etcd may refuse just this call, and counting an outage would delay failover.
     compact: (revision) => store.compact(revision),
-    watch: (ranges, listener) => recordingWatch(contact, store, ranges, listener),
+    watch: (ranges, listener) => {
+      let isOpen = false;
+      return store.watch(ranges, {
+        opened: (revision) => {
+          isOpen = true;
+          contact.answered();
+          listener.opened(revision);
+        },
+        events: (range, events, revision) => listener.events(range, events, revision),
+        failed: (error) => {
+          if (isOpen && error instanceof NoAnswerError) contact.disturbed();
+          else if (!isErrorResponse(error)) contact.failed(error);
+          listener.failed(error);
+        },
+      });
+    },
     close: () => store.close(),
   };
-}
-
-function recordingWatch(
-  contact: ConnectivityTracker,
-  store: Store,
-  ranges: readonly WatchRange[],
-  listener: WatchListener,
-): Watch {
-  let isOpen = false;
-  return store.watch(ranges, {
-    opened: (revision) => {
-      isOpen = true;
-      contact.answered();
-      listener.opened(revision);
-    },
-    events: (range, events, revision) => listener.events(range, events, revision),
-    failed: (error) => {
-      if (isOpen && error instanceof NoAnswerError) contact.disturbed();
-      else if (!isErrorResponse(error)) contact.failed(error);
-      listener.failed(error);
-    },
-  });
 }

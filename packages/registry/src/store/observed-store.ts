@@ -1,6 +1,6 @@
 import type { CallObserver } from '@muster/core';
 import { isErrorResponse } from './connectivity.ts';
-import type { Store, Txn, Watch, WatchListener, WatchRange } from './store.ts';
+import type { Store, Txn } from './store.ts';
 
 /** Receives events about the connection to the store, for metrics. Its methods must not throw. */
 export interface RegistryObserver {
@@ -46,30 +46,22 @@ export function withObserver(observer: RegistryObserver, store: Store): Store {
     revokeLease: (lease) => call('lease-revoke', () => store.revokeLease(lease)),
     logPosition: (key) => call('read', () => store.logPosition(key)),
     compact: (revision) => call('compact', () => store.compact(revision)),
-    watch: (ranges, listener) => observedWatch(observer, store, ranges, listener),
+    watch: (ranges, listener) =>
+      store.watch(ranges, {
+        opened: (revision) => {
+          observer.watchOpened();
+          listener.opened(revision);
+        },
+        events: (range, events, revision) => listener.events(range, events, revision),
+        failed: (error) => {
+          observer.watchFailed();
+          listener.failed(error);
+        },
+      }),
     close: () => store.close(),
   };
 }
 
 function isRead({ success }: Txn): boolean {
   return success.every(({ type }) => type === 'get');
-}
-
-function observedWatch(
-  observer: RegistryObserver,
-  store: Store,
-  ranges: readonly WatchRange[],
-  listener: WatchListener,
-): Watch {
-  return store.watch(ranges, {
-    opened: (revision) => {
-      observer.watchOpened();
-      listener.opened(revision);
-    },
-    events: (range, events, revision) => listener.events(range, events, revision),
-    failed: (error) => {
-      observer.watchFailed();
-      listener.failed(error);
-    },
-  });
 }

@@ -2,7 +2,7 @@ import { createHash, hash } from 'node:crypto';
 import type { Hash } from 'node:crypto';
 
 /** Hashes one file after the other. Most arrive in one chunk, and need no costly `Hash` object. */
-export class Checksum {
+export class FileHasher {
   #begun: Hash | null = null;
 
   update(piece: Uint8Array): void {
