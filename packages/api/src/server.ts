@@ -42,11 +42,11 @@ export interface ApiServerOptions extends Omit<RoutesOptions, 'peers'> {
   readonly audit?: (fields: object) => void;
   readonly observer?: ApiObserver;
   /**
-   * Returns why the cluster refuses this machine; null: it does not. While it does, the server only
+   * Returns why the cluster refuses this machine, or null. While it is refused, the server only
    * answers requests about this musterd itself.
    */
   readonly refusal?: () => string | null;
-  /** Returns a known reason why etcd may not answer, which is added to such errors; null: there is none. */
+  /** Returns a known reason for an outage of etcd, to add to error messages, or null. */
   readonly outageReason?: () => string | null;
 }
 
@@ -107,11 +107,12 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
   const answer = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
     const { method = '' } = req;
     const { path, search } = splitTarget(req.url ?? '');
-    // A certificate from a server whose clock was ahead can be exchanged, and is good for nothing else.
+    // A certificate that is not valid yet, from a server whose clock was ahead, can only be
+    // renewed.
     let caller = callerOf(req, access?.role ?? null, path === '/v1/renew' ? ca : null);
     const from = req.socket.remoteAddress ?? 'socket';
     res.setHeader('Server', `musterd/${self.version}`);
-    // With this a client that is refused on a socket finds its login for the same cluster.
+    // A client that is refused on a socket uses this header to find its login for the same cluster.
     if (fingerprint !== null) res.setHeader('Muster-Cluster', fingerprint);
     const target = resolveFleetPath(path);
     const route = target === null ? patternOf(routes, path) : fleetRoute(target);
@@ -123,7 +124,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       const query = new URLSearchParams(search);
       const exchange = { req, res, caller, params: {}, query, bodies, signal };
       caller = await gate.identify(exchange, permission).catch((error: unknown) => {
-        // The refusal says better why this machine cannot check a certificate.
+        // If the cluster refuses this machine, report that instead of the resulting etcd error.
         const why = statusOf(error).status === 503 ? options.refusal?.() : null;
         throw why == null ? error : new HttpError(503, 'machine-refused', why);
       });
@@ -181,7 +182,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
 
 function permissionOf(method: string, route: string | null): Permission {
   const effective = method === 'HEAD' ? 'GET' : method;
-  // A path without a route gets 404, by which clients recognise an older musterd.
+  // Readers get 404, not 403, for an unknown path, by which clients recognise an older musterd.
   const isOpen = route === null || route === '/metrics';
   if (isOpen) return effective === 'GET' ? { roles: ['reader'] } : {};
   const declared: Operations = operations;

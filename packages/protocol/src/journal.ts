@@ -7,7 +7,7 @@ export type JournalLine = Body<typeof schemas.journalLine>;
 export type JournalEntry = Extract<JournalLine, { type: 'entry' }>;
 export type LocalJournalLine = Body<typeof schemas.localJournalLine>;
 
-/** Server and client both keep the positions, so that any server can go on for the client. */
+/** Advances a journal position past an entry. The client does so too, to resume at any server. */
 export function positionAfter(
   position: JournalPosition,
   { at, cursor }: JournalEntry,
@@ -19,7 +19,7 @@ export function positionAfter(
     : { ...position, added: { units: added.units, last } };
 }
 
-/** Yields the lines that each piece completes. null stands for a line above `maxLength`. */
+/** Splits a byte stream into batches of complete lines. A line above `maxLength` becomes null. */
 export async function* splitLines(
   pieces: AsyncIterable<Uint8Array>,
   maxLength: number,

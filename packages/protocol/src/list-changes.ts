@@ -1,6 +1,6 @@
 /* musterd and its clients have to agree on these rules of lists. This file also runs in browsers. */
 
-/** How long `newerThan` makes a list wait for a change. */
+/** The timeout of a long poll, in which `newerThan` makes a list wait for a change. */
 export const changeHoldMs = 20_000;
 
 /** The key of a row in each long list. The lists are sorted by it. */
@@ -13,12 +13,12 @@ export const rowKeys = {
 
 interface Changes {
   readonly revision: number;
-  /** Absent: the answer has the whole list. */
+  /** The revision since which the rows have changed. Absent if the response has the whole list. */
   readonly since?: number;
   readonly gone?: readonly string[];
 }
 
-/** A client's copy of a list. It is kept up to date with the answers to `?since=`. */
+/** A client's cached list. It is kept up to date with the responses to `?since=`. */
 export class ListCopy<Row> {
   readonly #keyOf: (row: Row) => string;
   #rows: readonly Row[] = [];
@@ -29,7 +29,10 @@ export class ListCopy<Row> {
     this.#keyOf = keyOf;
   }
 
-  /** Takes an answer and its rows. @returns the whole list; the same array if nothing has changed */
+  /**
+   * Merges the rows of a response into the cache.
+   * @returns the whole list, which is the same array as before if nothing has changed
+   */
   apply({ revision, since, gone = [] }: Changes, rows: readonly Row[]): readonly Row[] {
     this.revision = revision;
     if (since === undefined) this.#rows = rows;

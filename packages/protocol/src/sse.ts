@@ -5,11 +5,11 @@ import { splitLines } from './journal.ts';
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
 export interface ServerSentEvent {
-  /** null: the event does not change the last id. */
+  /** Null if the event does not change the last id. */
   readonly id: string | null;
   /** `message` when the event has no type. */
   readonly event: string;
-  /** null: there is no data. An EventSource takes only the id from such an event. */
+  /** Null if there is no data. An EventSource takes only the id from such an event. */
   readonly data: string | null;
 }
 

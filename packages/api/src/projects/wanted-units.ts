@@ -21,7 +21,7 @@ import type { UnitFileReader } from '../units/check-requests.ts';
 /** The units that a request wants a project to have, and where they come from. */
 export interface Wanted extends Pick<ProjectRevision, 'subject' | 'restores'> {
   readonly units: ReadonlyMap<string, WantedUnit>;
-  /** hash → normalised text, for all units. */
+  /** The normalised file of each unit, by hash. */
   readonly files: ReadonlyMap<string, string>;
   readonly commit?: string;
 }
@@ -30,7 +30,7 @@ type RequestedUnit = NonNullable<ProjectRequest['units']>[number];
 
 interface Reading {
   readonly reader: UnitFileReader;
-  /** null: the files are stored without a sandbox. */
+  /** Null if the project is not confined, so that its files get no sandbox. */
   readonly limits: ProjectLimits | null;
 }
 
@@ -57,7 +57,7 @@ export function wantedUnits(
   const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));
   const homed = filesThatLoseHomes(snapshot, earlier);
   if (reading.limits === null && homed.size === 0) return earlier;
-  // The limits may have changed since, so the files are checked again and get today's sandbox.
+  // Check the old files again, because the limits, and so the sandbox, may have changed since.
   const again = [...earlier.units].map(([name, unit]) => ({
     ...unit,
     name,
@@ -67,8 +67,8 @@ export function wantedUnits(
 }
 
 /**
- * An undo must not let a unit leave its data. Returns hash → text with `Sticky=yes`, for the files from
- * before a unit became sticky.
+ * Adds `Sticky=yes` to old files of units that have become sticky, so that an undo does not move a
+ * unit away from its data. Returns the new texts by the old hash.
  */
 function filesThatLoseHomes(
   snapshot: ClusterSnapshot,
@@ -84,7 +84,7 @@ function filesThatLoseHomes(
   return texts;
 }
 
-/** Returns the units that have one of these files. */
+/** Pairs each unit with its file. Units whose file is not in `files` are left out. */
 export function textsIn(units: Wanted['units'], files: Wanted['files']): NewText[] {
   return [...units].flatMap(([name, { hash }]) => {
     const file = files.get(hash);
@@ -154,7 +154,7 @@ function problemsOf(
   return [...problems, unitProblem(name, 'template', reason)];
 }
 
-/** @param number - 0: the last completed one before the present */
+/** @param number - 0 selects the last completed revision before the current one */
 function earlierRevision(
   snapshot: ClusterSnapshot,
   project: Project,

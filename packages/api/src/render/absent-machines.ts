@@ -27,8 +27,8 @@ export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
 }
 
 /**
- * The same with host names. `/v1/machines` must not have them: musterctl 0.1.0 takes each row there
- * that has a `hostname` for a present machine.
+ * Like `renderAbsent`, with host names. Do not use it for `/v1/machines`, where musterctl 0.1.0
+ * takes each row that has a `hostname` for a present machine.
  */
 export function renderNamedAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
   return renderAbsent(snapshot).map((each) => ({

@@ -37,9 +37,8 @@ export function holders({ unit, assignments }: UnitRecords): Assignment[] {
 }
 
 /**
- * Derives how far a unit has come from what the machines report. `inactive`: no machine has the
- * unit, or none has reported yet. If several machines have reported, as for a global unit, the
- * lowest of their states counts.
+ * Derives a unit's current state from the machines' reports. It is `inactive` if no machine has the
+ * unit or has reported yet. With several reports, as for a global unit, the lowest counts.
  */
 export function deriveCurrentState(records: UnitRecords): DesiredState {
   let current: DesiredState = 'inactive';
@@ -51,7 +50,7 @@ export function deriveCurrentState(records: UnitRecords): DesiredState {
   return current;
 }
 
-/** Returns the records of a unit from a point read, keyed by machine. */
+/** Converts a unit that was read directly from etcd into `UnitRecords`. */
 export function recordsOfDetail({ unit, assignments, states }: UnitDetail): UnitRecords {
   return {
     unit,

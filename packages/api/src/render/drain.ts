@@ -2,7 +2,7 @@ import { movesUnderWay } from '@muster/core';
 import type { ClusterSnapshot, Explainer, MachineTask, UnitDeparture } from '@muster/core';
 import type { DrainBody, MachineBody, MovesBody } from '@muster/protocol';
 
-/** Says how far the drain of a machine is, or what it would do. */
+/** Returns the progress of a machine's drain, or a preview if none has begun. */
 export function renderDrain(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
@@ -29,7 +29,7 @@ export function renderDrain(
   };
 }
 
-/** Says why no unit can leave the machine now. */
+/** Returns why no unit can leave the machine now, or null if nothing blocks that. */
 export function machineObstacle({ machines, leader }: ClusterSnapshot, id: string): string | null {
   const machine = machines.get(id);
   if (leader === null) return 'there is no leader';
@@ -49,7 +49,7 @@ export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
   return { revision, moves: shown };
 }
 
-/** The task of a machine as lists show it. */
+/** Renders a machine's drain or reboot for the list of machines. */
 export function renderTask(task: MachineTask | undefined): MachineBody['task'] {
   if (task === undefined) return null;
   const { type, state, since, origin } = task;

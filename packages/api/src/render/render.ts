@@ -148,7 +148,7 @@ function renderAssignment(assignment: Assignment): UnitDetailBody['assignments']
   return { machine, role, hash, desiredState, restarts, starts, reason, revision: modRevision };
 }
 
-/** Only the answers of older versions lack the condition. */
+/** The schema makes `condition` optional only because older versions do not send it. */
 type RenderedState = UnitStateBody & Required<Pick<UnitStateBody, 'condition'>>;
 
 export function renderStates(
@@ -332,12 +332,12 @@ function renderOlder(
   };
 }
 
-/** Of the features that the cluster uses, returns the one that came last. */
+/** Returns the newest of the features that the cluster uses. */
 function newestFeature(snapshot: ClusterSnapshot): Feature | null {
   const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
     storedFacts(snapshot, name, hash).checksOption !== undefined;
-  // Looking at all units is only worth it if the answer can matter.
+  // Scan all units only if there is a musterd too old for health checks.
   if (olderMachines(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
     return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';

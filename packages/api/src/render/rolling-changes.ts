@@ -2,10 +2,10 @@ import { templateOf, waitsForTurn } from '@muster/core';
 import type { ClusterSnapshot, Explainer } from '@muster/core';
 import type { ClusterBody } from '@muster/protocol';
 
-/** The reasons take a model of the whole cluster, so that a large one keeps them for longer. */
+/** How long the reasons are cached, per unit in the cluster. They need a whole scheduler model. */
 const reasonsMsPerUnit = 0.5;
 
-/** By view, as all its snapshots share the map of units. */
+/** The cached reasons of each view. All snapshots of a view share the map of units. */
 const keptReasons = new WeakMap<
   ClusterSnapshot['units'],
   { readonly until: number; readonly reasons: ReadonlyMap<string, string> }

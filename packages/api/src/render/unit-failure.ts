@@ -3,8 +3,8 @@ import type { PlacementFailures, Unit } from '@muster/core';
 import type { FailuresBody } from '@muster/protocol';
 
 /**
- * Returns the failures that are stored for a unit with `Reschedule=`, and the limit from its unit
- * file. null: there are none since the unit was last changed.
+ * Returns the stored failures of a unit with `Reschedule=`, and the limit from its unit file.
+ * Returns null if it has not failed since its last change.
  */
 export function renderFailures(
   unit: Unit,

@@ -7,8 +7,7 @@ import { retryWithSnapshot } from '../http/retry.ts';
 import { renderRestore } from './render-restore.ts';
 
 /**
- * Notes that the operator accepts the restore. The leader then ends the hold. A second call writes
- * nothing.
+ * Records that the operator accepts the restore, so that the leader ends the hold. Idempotent.
  * @throws {HttpError} 409 when it is refused, or when more would happen than the operator has seen
  */
 export async function acceptRestore(
@@ -29,7 +28,7 @@ export async function acceptRestore(
   });
 }
 
-/** A machine that comes back with further kept units needs no new consent. */
+/** Refuses if more machines are missing, or more units would start, than the operator has seen. */
 function assertNoWorse({ missing, copies, hostnames }: RestoreBody, seen: AcceptRequest): void {
   const [lost, starting] = [new Set(seen.missing), new Set(seen.starting)];
   const gone = missing.filter((id) => !lost.has(id)).map((id) => hostnames[id] ?? id);

@@ -12,7 +12,7 @@ import type { ServerSource } from '../http/context.ts';
 
 const surveyLimitMs = 5000;
 
-/** @param refusal - as `refusalOf` returns it */
+/** @param refusal - why the restore cannot be accepted now, or null */
 export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): RestoreBody {
   const { revision, restore, machines } = snapshot;
   const { missing, cordoned, rollouts, rolling, undone, ...preview } = previewAcceptance(snapshot);
@@ -43,7 +43,7 @@ export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null)
   return { ...common, copies: kept, missing: [], cordoned: [], rollouts: [], refusal: null };
 }
 
-/** Returns why a restore must not be accepted now: the cause `two-clusters` shows. null: it may be. */
+/** Returns a refusal if a second copy of the cluster is running, and otherwise null. */
 export async function refusalOf(servers: ServerSource | undefined): Promise<string | null> {
   const survey = await servers?.recent(surveyLimitMs);
   const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);

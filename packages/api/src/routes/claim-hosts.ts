@@ -10,10 +10,13 @@ import type { RoutingChange } from './routing-change.ts';
 
 /** An attempt is repeated only after another claim has succeeded, so this is no busy loop. */
 const maxAttempts = 50;
-/** The claims of one musterd wait for each other, because all but one would have a conflict. */
+/** Serialises the claims of one musterd, because concurrent ones would only conflict. */
 const queues = new WeakMap<UnitRegistry, Mutex>();
 
-/** Writes nothing. @throws {HttpError} 409 when the change is refused */
+/**
+ * Checks that a change may use its route hosts, and returns the claim to store. Writes nothing.
+ * @throws {HttpError} 409 when the change is refused
+ */
 export async function prepareClaim(
   registry: UnitRegistry,
   change: RoutingChange,
@@ -22,7 +25,7 @@ export async function prepareClaim(
   const snapshot = await view.atLeast(Math.max(1, lastClaim), catchUpMs);
   const { owners, refusals } = decideClaim(snapshot, change);
   if (refusals[0] !== undefined) throw new HttpError(409, 'refused', refusals[0]);
-  // Limits may have been set since the change was checked. The write compares `last-claim` for them.
+  // Check the limits again. If they change later still, the write fails on `last-claim`.
   for (const { name, project, facts } of change.units) {
     const trespass = networkTrespass(snapshot.limits, facts);
     if (trespass !== null && trespass.project !== project)
@@ -32,7 +35,7 @@ export async function prepareClaim(
 }
 
 /**
- * Stores a change together with its claim, and decides anew if another claim comes first.
+ * Stores a change together with the claim on its route hosts, and retries after a rival claim.
  * @param write - gets no claim if the change needs none. It returns null after a conflict.
  * @throws {HttpError} 409 when the change is refused
  */
@@ -57,7 +60,7 @@ export function withClaim<T>(
 }
 
 /**
- * Like `UnitRegistry.write`, with the claim of the units' hosts.
+ * Like `UnitRegistry.write`, but also claims the hosts of the units' routes.
  * @param fresh - the writes to check, which include all that bring a new file
  */
 export async function writeClaiming(

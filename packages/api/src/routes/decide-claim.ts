@@ -24,7 +24,7 @@ interface ClaimDecision extends Pick<HostClaim, 'owners'> {
 
 /**
  * Decides whether units may have their routes or be the proxy. Only what a change adds is refused,
- * so that a cluster which is beyond a rule can still be deployed and corrected. Pure.
+ * so that a cluster that already breaks a rule can still be deployed to and corrected.
  */
 export function decideClaim(snapshot: ClusterSnapshot, change: RoutingChange): ClaimDecision {
   if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
@@ -58,7 +58,7 @@ function usesOf({ name: unit, project, facts }: NextUnit): HostUse[] {
   return (facts.routing.routes ?? []).map((route) => ({ ...route, unit, project, source: 'unit' }));
 }
 
-/** Returns host → the uses that keep others from it. Those of an adopted unit go with the unit. */
+/** Maps each route host to the uses that own it. An adopted unit's uses go to its new project. */
 function ownedUses(
   snapshot: ClusterSnapshot,
   uses: readonly HostUse[],
@@ -70,10 +70,10 @@ function ownedUses(
     const stored = snapshot.units.get(unit);
     if (stored === undefined && project !== undefined) return project;
     const owner = next.has(unit) ? next.get(unit) : stored && (stored.project?.name ?? null);
-    // A project still lists a unit that another one has adopted.
+    // Ignore a revision's entry for a unit that another project has adopted.
     if (source === 'revision' && owner !== project) return undefined;
     if (owner !== undefined) return owner;
-    // The copy of a destroyed unit is about to end, but one that is kept since a restore is not.
+    // A destroyed unit's copy is about to end and owns nothing, unless it is kept since a restore.
     return keptCopiesOf(snapshot, unit).length > 0 ? snapshot.routes.get(host)?.project : undefined;
   };
   const byHost = new Map<string, HostUse[]>();
@@ -122,7 +122,9 @@ function belongsTo({ project, unit, source }: HostUse): string {
   return `belongs to ${owner} (${unit}): remove its routes there first, or put all its units into one project`;
 }
 
-/** One revision may rename the proxy, because the old unit keeps its ports until it has ended. */
+/**
+ * Refuses a second proxy. A rename is allowed, because the old unit keeps its ports until it ends.
+ */
 function secondProxy(
   snapshot: ClusterSnapshot,
   change: RoutingChange,

@@ -38,7 +38,7 @@ export function routeHandlers(
   };
 }
 
-/** The CA's certificate is stored with its key, which a worker may not read. A leader is a server. */
+/** Gets the CA's certificate from the leader, because a worker may not read its record in etcd. */
 async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
   const { leader, machines } = (await units.cluster()).snapshot();
   const url = leader && (machines.get(leader.machine)?.apiUrl ?? leader.apiUrl);

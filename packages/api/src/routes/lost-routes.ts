@@ -5,7 +5,10 @@ import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { NextUnit, RoutingChange } from './routing-change.ts';
 
-/** Returns unit → warnings about the routes, the proxy and the access rules that a change takes away. */
+/**
+ * Returns warnings, by unit, about the routes, the proxy and the access rules that a change
+ * removes.
+ */
 export function lostRouteWarnings(
   snapshot: ClusterSnapshot,
   change: RoutingChange,
@@ -33,7 +36,7 @@ export function lostRouteWarnings(
   const warningsOf = (unit: NextUnit): string[] => {
     const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
     const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
-    // The routes of a unit that was renamed together with its host are in another unit.
+    // A unit that loses routes may have been renamed, so any new host could be its replacement.
     const open = newHosts.filter((host) => lost.length > 0 || hostsOf(next).includes(host));
     const guarded = hostsOf(routesOf(unit)).filter((host) => hasDirectives(snapshot, host));
     const orphans = unit.facts.routing.proxy && !hasProxy ? hostsWithOwners(after) : [];

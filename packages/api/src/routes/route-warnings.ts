@@ -4,7 +4,7 @@ import { certificateFinder, findProxy } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { RoutingChange } from './routing-change.ts';
 
-/** Returns unit → why its routes will not answer as soon as it is up. */
+/** Maps each unit to the reason why its routes will not work as soon as it is up. */
 export function routeWarnings(
   snapshot: ClusterSnapshot,
   change: RoutingChange,
@@ -15,7 +15,7 @@ export function routeWarnings(
   );
   if (routed.length === 0) return warnings;
   const unserved = missingProxy(snapshot, change);
-  // The time decides only which certificate a host has, and not whether it has one.
+  // Any time will do, because it affects only which certificate a host has, not whether it has one.
   const certificateOf = certificateFinder(snapshot.credentials, 0);
   for (const { name, facts } of routed) {
     const secure = (facts.routing.routes ?? []).filter(({ isPlain }) => !isPlain);

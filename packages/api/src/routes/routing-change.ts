@@ -4,7 +4,7 @@ import type { DesiredState, DueUnit, UnitFacts, UnitWrite } from '@muster/core';
 /** A unit as it is about to be stored. */
 export interface NextUnit {
   readonly name: string;
-  /** null: it is outside of projects. */
+  /** Null if the unit belongs to no project. */
   readonly project: string | null;
   readonly desiredState: DesiredState;
   readonly facts: UnitFacts;
@@ -14,7 +14,7 @@ export interface NextUnit {
 export interface RoutingChange {
   readonly units: readonly NextUnit[];
   readonly destroyed: readonly string[];
-  /** The project whose wanted revision this replaces. */
+  /** The project whose current revision this change replaces. */
   readonly project?: string;
 }
 
@@ -40,7 +40,7 @@ export function changeOfRevision(draft: {
   return { units, destroyed: draft.destroyed, project };
 }
 
-/** Other changes need no look at the cluster's routes. */
+/** Whether a change has a unit with `Route=` or `Proxy=`. Only then are routes checked. */
 export function concernsRoutes({ units }: RoutingChange): boolean {
   return units.some(({ facts: { routing } }) => (routing.routes ?? routing.proxy) !== undefined);
 }

@@ -3,14 +3,14 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { RunPlaceBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 
-/** `web.service` stands for the first that exists of itself, `web@.service` and `web.timer`. */
+/** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */
 export function meaningsOf(name: string): readonly string[] {
   const { stem, type, instance } = parseUnitName(name);
   if (type !== 'service') return [name];
   return [name, ...(instance === null ? [`${stem}@.service`] : []), `${stem}.timer`];
 }
 
-/** Returns what a name stands for, with its instances in order. null: there is no such unit. */
+/** Resolves a name to a unit, or to a template with its sorted instances. Null if there is none. */
 export function resolveName(
   snapshot: ClusterSnapshot,
   given: string,

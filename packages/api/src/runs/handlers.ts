@@ -17,7 +17,7 @@ import type { OpenRun } from './reach-runner.ts';
 import { serveRun } from './serve-run.ts';
 import { stopRuns } from './stop-runs.ts';
 
-/** journald cuts long lines in two. */
+/** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
 const maxProgramLength = 200;
 
@@ -94,7 +94,7 @@ function auditFields({ id, unit, work, attachOnly }: RunRequest): object {
     : { ...fields, commandBegins: text.slice(0, maxAuditedLength) };
 }
 
-/** Readers see this. So it leaves out `NAME=value`, and the rest of a command that is quoted as one word. */
+/** Returns only the program's name, because readers see it and the rest may contain secrets. */
 function programOf({ work }: RunRequest): string | null {
   if (work.type !== 'command') return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];

@@ -11,13 +11,13 @@ export interface OwnCommand {
   readonly input: string;
   /** The machine stops the run after this time. */
   readonly timeoutMs: number;
-  /** An abort stops the run. */
+  /** Aborting it stops the run. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Runs the command of a loaded unit in a copy, wherever that unit is, and never rejects. The run has
- * no event. Its output is dropped, because it may quote credentials.
+ * Runs a loaded unit's own command in a transient copy on the unit's machine, and never rejects. No
+ * event is recorded, and the output is dropped, because it may quote credentials.
  */
 export async function runOwnCommand(context: RunContext, command: OwnCommand): Promise<RunResult> {
   const { input, timeoutMs, signal } = command;

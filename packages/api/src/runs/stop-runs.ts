@@ -7,7 +7,7 @@ import type { RunContext } from './reach-runner.ts';
 
 const machinesAtOnce = 32;
 
-/** Asks all machines, because a run stays where it is when its unit moves or is destroyed. */
+/** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
 export async function stopRuns(
   context: RunContext,
   { name, only }: { readonly name: string; readonly only: string | undefined },

@@ -16,14 +16,14 @@ import { mayConcernOnce, onceProblem, timerWarnings } from './once-files.ts';
 
 type Writing = readonly Extract<UnitDecision, { type: 'write' }>[];
 
-/** By unit. */
+/** The warnings of each unit, by its name. */
 export type Warnings = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Checks what the files need of the cluster. It reads the cluster only if they need something.
- * @returns warnings. One about a credential comes once, for the first unit that names it
- * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a
- * route or a proxy is refused
+ * Validates writes against the rest of the cluster, which is read only if a file requires it.
+ * @returns warnings. A warning about a credential is given only for the first unit that names it.
+ * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route
+ *   or a proxy is refused
  */
 export async function checkInCluster(
   registry: UnitRegistry,
@@ -46,7 +46,7 @@ export async function checkInCluster(
   return warnings;
 }
 
-/** Returns unit → warning. Each warning comes once. A stop or a restart is never refused. */
+/** Checks the routes of new or newly launched units. Returns each warning once, with its unit. */
 async function checkRoutes(
   registry: UnitRegistry,
   writing: Writing,
@@ -72,7 +72,7 @@ async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promis
   if (problem !== null) throw new HttpError(409, 'refused', problem);
 }
 
-/** Warns of credentials, homes and peers that the files will not find. */
+/** Warns of unset credentials, a dropped `Sticky=yes`, and a `MachineOf=` that matches nothing. */
 async function fileWarnings(
   registry: UnitRegistry,
   writing: Writing,

@@ -25,7 +25,7 @@ export interface CheckedContent {
   /** The unit file must not be stored if there are any. */
   readonly problems: readonly UnitProblem[];
   readonly warnings: readonly string[];
-  /** As in `UnitFileCheck`. */
+  /** What systemd would refuse in the file. See `UnitFileCheck`. */
   readonly systemdRefusals: readonly string[];
   readonly isGlobal: boolean;
 }
@@ -36,7 +36,7 @@ export interface CheckedContent {
  */
 export class UnitFileReader {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
-  /** text → unit name or `likenessOf` → result */
+  /** The cached results, by text and then by unit name or the key from `likenessOf`. */
   readonly #checked = new Map<string, Map<string, CheckedContent>>();
   readonly #ofFiles = new OptionTotal('files');
   readonly #ofUnits = new OptionTotal('units');
@@ -59,7 +59,7 @@ export class UnitFileReader {
     count(this.#ofUnits, parsed);
     const likeness = likenessOf(name, parsed);
     const checked = byName.get(likeness) ?? checkContent(name, parsed);
-    // Sentences can name the unit, so only a result without any is shared.
+    // Messages can name the unit, so only a clean result is shared with other units.
     if (checked.problems.length + checked.warnings.length === 0) byName.set(likeness, checked);
     byName.set(name, checked);
     return checked;
@@ -73,7 +73,9 @@ function count(total: OptionTotal, parsed: Parsed | UnitFileSyntaxError): void {
 
 const plainUnitOptions = new Set(['Description', 'Documentation', 'After', 'Before', 'Wants']);
 
-/** Returns a key that all names share which make no difference to the check, or else the name. */
+/**
+ * Returns a cache key shared by all names that cannot affect the check, or else the name itself.
+ */
 function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string {
   if (parsed instanceof UnitFileSyntaxError) return name;
   const { type, isTemplate } = parseUnitName(name);

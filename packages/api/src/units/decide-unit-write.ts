@@ -40,11 +40,11 @@ export interface CheckedRequest {
   /** Name of the template if this is an instance, else null. */
   readonly template: string | null;
   readonly isTemplate: boolean;
-  /** null: the request contains none. */
+  /** The unit file, or null if the request contains none. */
   readonly content: UnitContent | null;
-  /** null: the request contains none. */
+  /** Null if the request names no desired state. */
   readonly desiredState: DesiredState | null;
-  /** true: restarts the unit on all its machines. A list: restarts it only on these machines. */
+  /** True restarts the unit on all its machines, and a list only on those machines. */
   readonly restart: boolean | readonly string[];
   /** Starts a launched unit again on machines where it is down, unless it has finished its work. */
   readonly startFailed: boolean;
@@ -61,9 +61,9 @@ export function needsPlacements({ restart, startFailed }: CheckedRequest): boole
 }
 
 export interface UnitContext {
-  /** null: the unit does not exist. */
+  /** The stored unit, or null if it does not exist. */
   readonly current: StoredUnit | null;
-  /** The template's content, from the same request or from etcd; null: there is none. */
+  /** The template's file, from the same request or from etcd. Null if there is none. */
   readonly template: UnitContent | null;
   /** The project of the stored template. A new instance belongs to it, too. */
   readonly templateProject?: Unit['project'];
@@ -73,7 +73,7 @@ export interface UnitContext {
   readonly placements: UnitPlacements;
   /** The records of rolling changes, by `Change.name`. */
   readonly changes: ReadonlyMap<string, Change>;
-  /** The copies of the unit that machines keep since a restore. Absent: there are none. */
+  /** The copies of the unit that machines keep since a restore, if there are any. */
   readonly kept?: readonly KeptCopy[] | undefined;
   readonly origin: Origin;
   /** Identifies the request for a rolling change. */
@@ -113,7 +113,7 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
     const message = `cannot activate template "${request.name}": only one with Global=true in [X-Fleet] can be loaded, for instances that systemd starts`;
     return refuse(request, 400, 'template', message);
   }
-  // Any write releases the kept copies, also one that leaves the record as it is.
+  // A kept unit is written even if nothing changes, because the write releases its kept copies.
   if (
     context.kept === undefined &&
     current?.file != null &&
@@ -154,7 +154,7 @@ function failureOf(
   { current, changes }: UnitContext,
   hash: string,
 ): ChangeFailure | null {
-  // A new unit that is no instance has no good file to get.
+  // A new unit that is no instance has no last good file, so an old failure does not apply.
   if (isTemplate || (current === null && changes.has(name))) return null;
   return fileFailure({ changes }, current?.unit.hash === hash ? current.unit : { name, hash });
 }
@@ -183,8 +183,8 @@ function wantedTarget(
 }
 
 /**
- * With `isFileOnly` no counter waits, so a rolling restart that is still pending would reach all
- * copies at once. It is withdrawn: they are restarted when the file gets its turn.
+ * Cancels a pending rolling restart, which under `isFileOnly` would hit all copies at once. The
+ * copies are restarted when the file gets its turn instead.
  */
 function withoutPendingRestart(
   counts: UnitCounts,
@@ -211,9 +211,9 @@ function rerunPart(
 }
 
 /**
- * A rolling change concerns a launched unit that stays launched. A later request that changes
- * neither the file nor restarts the unit everywhere lets it go on. Any other request is for all
- * machines at once. After a failure, only `replace` without `rolling` gets the file past it.
+ * Decides the field `rolling`. A rolling change applies to a unit that stays launched, and goes on
+ * through requests that neither change the file nor restart it everywhere. Other requests apply to
+ * all machines at once. After a failure, only `replace` without `rolling` forces the file.
  */
 function rollingPart(
   request: CheckedRequest,
@@ -239,8 +239,8 @@ function rollingPart(
 }
 
 /**
- * Whether a request for the same file concerns the rolling change that brought it: it has failed
- * units tried again, or gives the file to all copies now.
+ * Whether a request for the same file affects its rolling change, by retrying failed units or by
+ * giving the file to all copies now.
  */
 function changesRolling(
   { content, replace }: CheckedRequest,
@@ -282,7 +282,9 @@ function nextTarget(
   return target(desiredState, countOnMachines('starts', unit, { machines, kept }));
 }
 
-/** Whether the request stops the unit. `Unit.restarts` says why this is counted. */
+/**
+ * Whether the request stops the unit. A stop increments `Unit.restarts`, whose comment says why.
+ */
 function hasToStop(
   unit: Unit,
   { desiredState, stop }: { readonly desiredState: DesiredState; readonly stop: boolean },
@@ -358,7 +360,7 @@ function refuseMissing({ name, template, ...request }: CheckedRequest): Refused 
   );
 }
 
-/** A template may have this content, but a loaded template may not. */
+/** Refuses a new file without `Global=true` for a template that is currently loaded. */
 function refuseLoadedTemplate({ name }: CheckedRequest): Refused {
   const reason =
     'a template that is loaded needs Global=true in [X-Fleet]: add it, or unload the template first';
@@ -375,8 +377,8 @@ function refuse(
 }
 
 /**
- * Like `decideUnitWrite`, for a unit that machines keep since a restore. The kept copy counts as what
- * the unit is now: its file needs no `replace`, another one does, and its state is the default.
+ * Like `decideUnitWrite`, for a unit that machines keep since a restore. The kept copy stands in
+ * for the stored unit: its state is the default, and any other file needs `replace`.
  */
 export function decideKeptWrite(
   request: CheckedRequest,

@@ -51,7 +51,7 @@ export async function destroyUnits(
   return names.flatMap((name) => results.get(name) ?? []);
 }
 
-/** A unit that is destroyed during the hold would otherwise be kept, like one that the backup lacks. */
+/** Releases units destroyed during the hold, which machines would keep as unknown to the backup. */
 async function releaseDestroyed(
   registry: UnitRegistry,
   results: ReadonlyMap<string, DestroyResultBody>,
@@ -67,8 +67,8 @@ async function releaseDestroyed(
 }
 
 /**
- * Ends the kept copies of units that had no record. The leader releases the others, when it has
- * withdrawn the assignments that their machines would otherwise carry out.
+ * Ends the kept copies of units that had no record. For units with a record the leader does this,
+ * after it has withdrawn their assignments.
  */
 async function releaseUnknown(
   registry: UnitRegistry,

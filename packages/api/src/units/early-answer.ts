@@ -14,10 +14,10 @@ const firstPauseMs = 10;
 const maxPauseMs = 200;
 
 /**
- * Polls the records of a few units while this process still reads the whole cluster, which takes
- * long in a large one. Failures, global units, rolling changes and removals are left to the ordinary wait.
- * @param opening - that read
- * @returns all lines of the wait if the units have reached the state before it ended, else null
+ * The fast path of a wait. It polls a few units directly while this process still loads the whole
+ * cluster. Failures, global units, rolling changes and removals are left to `waitForUnits`.
+ * @param opening - resolves when the cluster is loaded
+ * @returns all lines of the wait if the units reach their state before that, and otherwise null
  */
 export async function earlyAnswer(
   sources: Sources,

@@ -11,7 +11,7 @@ import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
 import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
 
-/** Every musterd can answer this from its own snapshot, even if there is no leader. */
+/** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
 export async function getExplanation(
   exchange: Exchange,
   { units, explainer, clock }: ApiContext,
@@ -24,7 +24,7 @@ export async function getExplanation(
   sendJson(exchange.res, 200, { ...body, ...(await silenceOf({ units })) });
 }
 
-/** Answers what a write would do, without writing. */
+/** Handles `POST /v1/plan`, the dry run of a write of units. */
 export async function postPlan(
   exchange: Exchange,
   { units, explainer, self, clock }: ApiContext,
@@ -89,8 +89,8 @@ const differences = {
 };
 
 /**
- * Adds to the scheduler's explanation what a restore means for a unit.
- * @param explanation - null: the unit has no record
+ * Adds notes about the hold and about kept copies to the scheduler's explanation of a unit.
+ * @param explanation - null if the unit has no record
  */
 export function withRestore(
   snapshot: ClusterSnapshot,

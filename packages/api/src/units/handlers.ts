@@ -97,7 +97,7 @@ async function writeRequests(
   noteUnits(exchange.req, names);
   if (exchange.budget !== undefined) {
     const { units, files } = (await context.units.cluster()).snapshot();
-    // Each write of a unit stores its text again.
+    // The unit files count against the budget, because each write of a unit stores its file again.
     const texts = new Set(names.map((name) => files.get(units.get(name)?.hash ?? '') ?? ''));
     exchange.budget.spend('etcd', bytesOf(names.length, texts));
   }
@@ -152,7 +152,7 @@ export async function postWait(exchange: Exchange, context: WaitContext): Promis
   res.writeHead(200, headers);
   res.flushHeaders();
   const send = (lines: readonly WaitLine[]): void => {
-    // A client that does not read gets no more lines about waiting. They would fill the memory.
+    // Drop progress lines for a client that does not read, or they would fill the memory.
     const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
     if (!signal.aborted && !isIdle) res.write(asText(lines));
   };

@@ -15,7 +15,7 @@ function onlyStops({ content, replace, restart, stop, desiredState }: CheckedReq
   return desiredState === 'inactive' || (desiredState === 'loaded' && stop);
 }
 
-/** Returns the field of an answer which says that the request takes effect with the end of the hold. */
+/** Returns `isHeld` for a response if the request takes effect only after a restore's hold. */
 export async function holdMark(registry: UnitRegistry): Promise<{ readonly isHeld?: true }> {
   try {
     await registry.assertNotHeld();

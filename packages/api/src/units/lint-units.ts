@@ -13,9 +13,9 @@ interface Sources {
   readonly clock: Pick<Clock, 'sleep'>;
 }
 
-/** How long the response waits for findings of systemd after everything is written. */
+/** How long the response waits for the warnings of systemd-analyze after the write. */
 const graceMs = 500;
-/** systemd would not have checked more files of a plan in that time. */
+/** The most files of a plan that are linted. systemd could not check more within `graceMs`. */
 const maxPlannedFiles = 200;
 
 /**

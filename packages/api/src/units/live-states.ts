@@ -5,7 +5,7 @@ import type { Forwarder } from '../http/forwarder.ts';
 import { findApi, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
-/** Without `peers`, only this machine is asked. */
+/** What is needed to ask machines for unit states. Without `peers`, only this one is asked. */
 export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
   readonly inspector: Pick<Inspector, 'status'>;
@@ -16,15 +16,15 @@ export interface LiveStateOptions extends Partial<PeerContext> {
 /** A unit on one of its machines. */
 export type Copy = Pick<UnitState, 'unit' | 'machine'>;
 
-/** For more copies than this, no machine is asked. */
+/** Above this number of copies, the machines are not asked, and their reports in etcd are used. */
 export const maxLiveReads = 10;
 const limitMs = 1000;
 
 /**
- * Asks the machines for the present states of a few copies. A report in etcd is up to a second
- * late, and later for a flapping unit. If a script runs `systemctl stop` and then `musterctl start`,
- * the unit would still seem active and would stay down.
- * @returns unit → machine → state, without the machines that did not answer within a second
+ * Asks the machines for the current states of a few copies. A report in etcd is up to a second
+ * late, and later for a flapping unit. If a script runs `systemctl stop` and then `musterctl
+ * start`, the unit would still seem active and would stay down.
+ * @returns the states by unit and machine, without machines that took longer than a second
  */
 export async function readLiveStates(
   copies: readonly Copy[],
@@ -46,7 +46,8 @@ export async function readLiveStates(
 async function readState(copy: Copy, options: LiveStateOptions): Promise<SystemdState | null> {
   const status = readStatus(copy, options).catch(() => null);
   const text = await withTimeout(status, limitMs, realTimer);
-  // A failed unit has `(Result: …)` in place of its sub-state.
+  // The API of another machine offers the live state only as the text of `systemctl status`. A
+  // failed unit has `(Result: …)` in place of its sub-state.
   const [, activeState, subState] = /^ *Active: (\S+)(?: \(([a-z-]+)\))?/m.exec(text ?? '') ?? [];
   return activeState === undefined ? null : { activeState, subState: subState ?? activeState };
 }

@@ -3,12 +3,12 @@ import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-heeded.ts';
 import type { StoredUnit } from './decide-unit-write.ts';
 
-/** The files that a request gives to units, by name. null: the unit is destroyed. */
+/** The files that a request gives to units, by name. Null means that the unit is destroyed. */
 export type NewFiles = ReadonlyMap<string, string | null>;
 
 const triggerNames = /\.(?:timer|path|socket)$/;
 
-/** A quick test. If it is false for all new files, `onceProblem` finds nothing. */
+/** A cheap filter. If it is false for all new files, `onceProblem` need not be called. */
 export function mayConcernOnce(name: string, text: string): boolean {
   return factsOf(name, text).isOnce || mayMisuse(name, text);
 }
@@ -17,7 +17,7 @@ function mayMisuse(name: string, text: string): boolean {
   return triggerNames.test(name) || /^(?:BindsTo|Requisite)=/m.test(text);
 }
 
-/** Says why `Once=yes` would not work in the cluster with these files. null: it would. */
+/** Returns why `Once=yes` would not work in the cluster with these files, or null if it would. */
 export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string | null {
   const jobs = [...files].filter(([name, text]) => factsOf(name, text).isOnce);
   const older = jobs[0] === undefined ? null : olderVersionProblem(snapshot, 'once');
@@ -37,17 +37,14 @@ export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string 
   return null;
 }
 
-/**
- * Warns of services that were left to their timers, and are launched now.
- * @returns unit → warning
- */
+/** Warns, by unit, of services that were started only by their timers and are now launched. */
 export async function timerWarnings(
   registry: UnitRegistry,
   launched: readonly { readonly name: string; readonly text: string }[],
 ): Promise<ReadonlyMap<string, string>> {
   const services = new Set(launched.map(({ name }) => name).filter((n) => n.endsWith('.service')));
   if (services.size === 0) return new Map();
-  // Reading the whole cluster is expensive, so only a oneshot may have a timer of another name.
+  // Reading the whole cluster is expensive, so timers of another name are sought only for oneshots.
   const timers = launched.some(({ name, text }) => factsOf(name, text).isOneshot)
     ? allTimers((await registry.cluster()).snapshot())
     : (

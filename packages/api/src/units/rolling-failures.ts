@@ -27,7 +27,7 @@ const wayBackPhrases = {
 export class RollingFailures {
   readonly #snapshot: ClusterSnapshot;
   readonly #subjectOf: (name: string) => WaitSubject;
-  /** Template or unit, and the id of the change → why its change has stopped; null: it goes on. */
+  /** Caches why each change has stopped, by template or unit and change id. Null if it goes on. */
   readonly #reasons = new Map<string, string | null>();
 
   constructor(snapshot: ClusterSnapshot, subjectOf: (name: string) => WaitSubject) {
@@ -35,7 +35,7 @@ export class RollingFailures {
     this.#subjectOf = subjectOf;
   }
 
-  /** Returns the outcome. A unit that waits for its turn in a change that has stopped has failed. */
+  /** Turns a pending outcome into a failure if the unit waits for its turn in a stopped change. */
   applied(name: string, outcome: WaitOutcome): WaitOutcome {
     if (outcome.type !== 'pending' || outcome.isInTurn !== true) return outcome;
     const unit = this.#snapshot.units.get(name);
@@ -44,8 +44,8 @@ export class RollingFailures {
   }
 
   /**
-   * Like `applied`, for a client that follows the change. Every unit fails with the change.
-   * @param isLast - no other unit of its group is pending, so this one waits for the change's end
+   * Like `applied`, for a client that follows the whole change, so that all its units fail with it.
+   * @param isLast - no other unit of the group is pending, so this one waits for the change's end
    */
   followed(name: string, outcome: WaitOutcome, isLast: boolean): WaitOutcome {
     const unit = this.#snapshot.units.get(name);
@@ -92,7 +92,8 @@ export class RollingFailures {
     const now = waitOutcome(this.#subjectOf(failure.unit), launched);
     if (wayBack === 'none' && now.type !== 'failed' && this.#isTriedAgain(failure))
       return { type: 'pending', why: `${failure.unit} has to be up first` };
-    // A failure reads the same before and after the leader has stored it.
+    // Use the live reason if possible, so that it does not change when the leader stores the
+    // failure.
     const isPresent = wayBack === 'none' && now.type === 'failed' && failure.code === 'failed';
     const reason = `${isPresent ? now.reason : failure.reason}${wayBackPhrases[wayBack]}`;
     if (name === failure.unit) return { type: 'failed', machine: failure.machine, reason };
@@ -110,7 +111,7 @@ export class RollingFailures {
     const ways = rolledBack.map((copy): WayBack => {
       const subject = this.#subjectOf(copy.unit);
       const hash = subject.assignments.get(copy.machine)?.hash;
-      // A machine without an agent is not waited for.
+      // Do not wait for a machine that is absent, or whose musterd is stopped.
       if (hash === undefined || subject.machines.get(copy.machine)?.awaySince !== null)
         return 'none';
       if (subject.unit?.desiredState !== 'launched' || subject.unit.rolling === undefined)

@@ -4,7 +4,7 @@ export function destroyedDataWarning(snapshot: ClusterSnapshot, home: Home): str
   return `its data stay on ${homeName(snapshot, home)}, and only a unit of the same name returns to them`;
 }
 
-/** Warns if a unit with a home gets a file that lets it go elsewhere. */
+/** Warns if a sticky unit's new file lacks `Sticky=yes`, so that it could leave its data. */
 export function lostHomeWarnings(
   snapshot: ClusterSnapshot,
   name: string,

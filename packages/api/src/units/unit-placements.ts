@@ -15,7 +15,7 @@ import type { Copy, LiveStateOptions } from './live-states.ts';
 export interface UnitPlacements {
   /** Machines that are to run the unit. */
   readonly holders: ReadonlySet<string>;
-  /** Holder → `Assignment.restarts`, for those that a rolling restart has not reached yet. */
+  /** `Assignment.restarts` of each holder that a rolling restart has not reached yet. */
   readonly assigned?: ReadonlyMap<string, number>;
   /** Holders on which the unit has failed since its last change. */
   readonly failed: ReadonlySet<string>;
@@ -41,7 +41,7 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
 /** A holder whose assignment has the last change of the unit. */
 interface Holder {
   readonly machine: string;
-  /** null: the machine has not reported on this assignment yet. */
+  /** Null if the machine has not reported on this assignment yet. */
   readonly report: UnitState | null;
 }
 
@@ -49,7 +49,7 @@ interface Holder {
  * Derives the placements from the records of a unit. A machine that has not been assigned the last
  * change of the unit counts neither as failed nor as ended.
  * @param records - `unit` may be newer than the other records, but must be the same incarnation
- * @param live - machine → the state that it has just told, which is newer than its report
+ * @param live - states that were just read from the machines, and are newer than their reports
  */
 export function placementsOf(
   records: UnitRecords,
@@ -86,8 +86,8 @@ function upToDateHolders(records: UnitRecords): Holder[] {
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
 function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'ended' | null {
   const now = live && activityOf(live);
-  // The failure may be older than the assignment, whose start is then still to come. A oneshot
-  // must not get a second one, so this does not count as `failed`.
+  // The failure may predate the assignment, whose start is then still to come. A oneshot must not
+  // be started twice, so this does not count as `failed`.
   if (report === null) return now === 'failed' || now === 'restarting' ? 'ended' : null;
   if (failureOf(report) !== null || now === 'failed') return 'failed';
   const activity = now ?? activityOf(report);
@@ -107,16 +107,15 @@ function copiesToAsk(units: readonly UnitRecords[]): readonly Copy[] {
       ({ report }) =>
         report === null || activityOf(report) === 'restarting' || howDown(report) === null,
     );
-  // A global unit has copies without a report on absent machines. They must not crowd out the others.
+  // Drop unreported copies, as of a global unit on absent machines, if they would exceed the limit.
   return copies.length > maxLiveReads ? copies.filter(({ report }) => report !== null) : copies;
 }
 
 /**
- * Reads where units are. A unit can start or fail without a change of `unit/<name>`, so a write
- * that is based on this may come too late. This is harmless: it then requests what has already
- * happened.
- * @param units - as they were just read
- * @param live - for asking the machines which units are up now; null: their last reports are enough
+ * Reads on which machines units run or are down. The result may be stale by the time of a write,
+ * which is harmless: the write then requests what has already happened.
+ * @param units - as they were just read from etcd
+ * @param live - used to ask the machines for current states. If null, their reports are used.
  */
 export async function readPlacements(
   registry: UnitRegistry,

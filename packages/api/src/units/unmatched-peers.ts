@@ -11,9 +11,9 @@ interface Change {
 }
 
 /**
- * Finds each `MachineOf=` that matches nothing after a change. A running unit stays where it is
- * then, so that the mistake would otherwise show only when its machine fails.
- * @returns a changed unit → warnings about it, or about the unchanged units that follow it
+ * Finds each `MachineOf=` that matches no unit after a change. A running unit stays where it is, so
+ * the mistake would otherwise show only when its machine fails.
+ * @returns warnings by changed unit, about itself or about unchanged units that name it
  */
 export function unmatchedPeers(
   snapshot: ClusterSnapshot,

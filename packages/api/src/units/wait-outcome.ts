@@ -45,18 +45,18 @@ export interface WaitSubject extends Omit<UnitRecords, 'unit'> {
   readonly hasMatchingMachine: boolean;
   /** Present machines by id. */
   readonly machines: ReadonlyMap<string, Pick<Machine, 'awaySince'>>;
-  /** A copy answers the request with whatever file it has, because the unit's change has failed. */
+  /** If true, a copy with any file satisfies the wait, because the unit's change has failed. */
   readonly keepsFile?: boolean;
-  /** Whether the unit file with this hash has a check. Absent: none has. */
+  /** Whether the unit file with this hash has a health check. If absent, none has. */
   readonly hasCheck?: (hash: string) => boolean;
 }
 
 type Records = WaitSubject & UnitRecords;
 
 /**
- * Decides whether a unit has reached the state that the client waits for. `failed`: it will not
- * reach the state without another request.
- * @param request - `afterRevision`: revision of the write that the client waits for; 0: not known
+ * Decides whether a unit has reached the state that the client waits for. The outcome `failed`
+ * means that it will not reach it without another request.
+ * @param request - `afterRevision` is the revision of the awaited write, or 0 if it is unknown
  */
 export function waitOutcome(
   subject: WaitSubject,
@@ -192,7 +192,7 @@ function onMachine(
   return pending(`${state.activeState} (${state.subState}) on ${state.machine}`);
 }
 
-/** Returns null unless the start of the copy lacks a pass of its check. */
+/** Returns a pending or failed outcome if the copy has not passed its health check, else null. */
 function checkOutcome(state: UnitState, hasCheck: WaitSubject['hasCheck']): WaitOutcome | null {
   const { check, machine, hash } = state;
   if (conditionOf(state, 'launched') === 'ended' && hasCheck?.(hash ?? '') === true)
@@ -202,15 +202,15 @@ function checkOutcome(state: UnitState, hasCheck: WaitSubject['hasCheck']): Wait
   const note = checkNote(state);
   if (note === null) return null;
   if (check.status === 'failing') return failed(machine, note);
-  // Each new run begins to wait for a pass, so one that keeps crashing never becomes unhealthy.
+  // Each restart resets the check, so a crash loop never turns unhealthy. Fail on flapping instead.
   const flaps = flapsPhrase(state);
   if (flaps !== null) return failed(machine, `it has not passed its check; ${flaps}`);
   return pending(`it ${note}`);
 }
 
 /**
- * Like `systemctl start`, a wait asks only whether the start has succeeded. Unlike `outcomeOf`, it
- * is thus content with a service that flaps, was skipped or has ended again.
+ * Like `systemctl start`, a wait asks only whether the start has succeeded. So, unlike `outcomeOf`,
+ * it accepts a service that flaps, was skipped or has exited again.
  */
 function hasReached(state: UnitState, until: 'loaded' | 'launched'): boolean {
   // A loaded unit may be active: its timer, its socket or another unit can start it.

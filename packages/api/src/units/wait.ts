@@ -34,9 +34,8 @@ interface Example {
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
- * An explanation plans the whole cluster, which blocks the process: with 20,000 units for so long
- * that a leader can lose its lease. A `waiting` line therefore has one only after a time without
- * results, which grows with the cluster: 10 s for 20,000 units.
+ * How long a wait must go without results, per unit in the cluster, before a `waiting` line is
+ * explained. That plans the whole cluster, which with 20,000 units can cost a leader its lease.
  */
 const patienceMsPerUnit = 0.5;
 
@@ -76,15 +75,15 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
 /** The progress of one wait. */
 class Wait {
   readonly #options: WaitOptions;
-  /** unit → why it has not reached the state yet */
+  /** Maps each pending unit to the reason why it has not reached the state yet. */
   readonly #pending: Map<string, string>;
   /** The pending units that no machine has. */
   readonly #unplaced = new Set<string>();
   /** The pending units that wait for their turn. It may never come if another unit has failed. */
   readonly #inTurn = new Set<string>();
-  /** Pending units whose outcome also depends on other units. Each pass looks at them. */
+  /** Pending units whose outcome also depends on other units, and is checked in every pass. */
   readonly #watched = new Set<string>();
-  /** Template or unit → how many of its units are pending */
+  /** The number of pending units of each template, or of a unit without one. */
   readonly #left = new Map<string, number>();
   #hasCaughtUp: boolean;
   #done = 0;

@@ -71,13 +71,13 @@ export async function writeUnits(
       origin,
       requestId,
     });
-    // After the first attempt some units may be written, so the request cannot be refused as a
-    // whole. A unit that is refused now was changed by another client: its result is a conflict.
+    // Only the first attempt can refuse the whole request, because later some units are written. A
+    // unit that is refused later was changed by another client, so its result is a conflict.
     if (attempt === 1) {
       assertNoUnitProblems(problemsOf(decided, reader));
       warnings = await checkInCluster(registry, decided, stored);
     } else {
-      // A unit that was destroyed meanwhile would now be made anew from its template.
+      // Check again, because a unit destroyed meanwhile would now be recreated from its template.
       await assertOutsiders(
         registry,
         decided.flatMap((each) => (each.type === 'write' && each.isNewContent ? each.write : [])),
@@ -104,7 +104,7 @@ async function createUnread(
   context: Pick<UnitContext, 'origin' | 'requestId'> & { readonly kept: Kept },
 ): Promise<UnitResultBody | null> {
   const [request] = requests;
-  // An instance depends on its template, which the write does not compare.
+  // An instance needs a read of its template, which the transaction does not compare.
   if (requests.length > 1 || request?.template !== null) return null;
   if (!registry.seemsAbsent(request.name)) return null;
   const decided = decideAll(requests, new Map(), {
@@ -119,7 +119,7 @@ async function createUnread(
     const result = (await carryOut(registry, decided, reader)).get(request.name);
     return result?.result === 'created' ? withWarnings(result, warnings) : null;
   } catch (error) {
-    // These refusals do not apply if the unit is stored already.
+    // Fall back to the normal path, because these errors do not apply if the unit already exists.
     if (error instanceof HttpError || error instanceof StoreFullError) return null;
     throw error;
   }
@@ -300,12 +300,12 @@ async function carryOut(
   return results;
 }
 
-/** So many ordinary units fit into one transaction. Their events keep the order of the request. */
+/** This many ordinary units fit into one transaction, and are written in the request's order. */
 const fewUnits = 16;
 
 /**
- * The leader may plan between the transactions of a large request. It chooses the machines that a
- * dry run has named if it gets the units by name, and knows of their followers by then.
+ * Sorts units with `MachineOf=` first and the rest by name. The leader may plan between the
+ * transactions of a large request, and in this order it picks the same machines as a dry run.
  */
 function inPlacementOrder(decisions: readonly WriteDecision[]): WriteDecision[] {
   const keyed = decisions.map((decision) => {

@@ -8,7 +8,7 @@ import { rebootable, rebootRecord } from './write-reboot.ts';
 interface Asked {
   readonly machine: string;
   readonly isForced: boolean;
-  /** All machines that are to be rebooted. Units avoid them. */
+  /** All machines that are to be rebooted. The plan moves no units to them. */
   readonly rebooted: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export async function planReboot(
   const isNeeded = etcdMembers !== undefined && etcdMembers.length > 0;
   const members = isNeeded ? await context.members?.probe().catch(() => null) : null;
   const now = { at: clock.now(), members: members ?? null };
-  // The view changes the maps of a snapshot in place, so that a new one is needed after a wait.
+  // Take a new snapshot after the wait, because the view changes the maps of the old one in place.
   const latest = (await context.units.cluster()).snapshot();
   const others = rebooted.filter((each) => each !== id);
   const plan = renderDrain(withReboots(latest, others, { writer, isForced }), explainer, asked);
@@ -38,7 +38,10 @@ export async function planReboot(
   return { ...plan, obstacle: step?.isWaiting === true ? step.why : null };
 }
 
-/** A machine names its members of etcd only when it has to reboot. undefined: they are not known. */
+/**
+ * Returns the ids of a machine's members of etcd, or undefined if they are unknown. The machine's
+ * own record has them only when it needs a reboot.
+ */
 async function membersOn(
   context: ApiContext,
   machine: Machine,

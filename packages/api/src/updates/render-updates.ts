@@ -56,7 +56,7 @@ export function renderAbsentRows(
   { machines }: UpdatesBody,
 ): NonNullable<UpdatesBody['absent']> {
   const listed = new Set(machines.map(({ machine }) => machine));
-  // The metadata of its configuration has gone with a machine, and may have named any group.
+  // An absent machine's configured metadata is gone, so its update group may be unknown.
   const [first = null, ...others] = new Set(machines.map(({ group }) => group));
   const onlyGroup = others.length === 0 ? first : null;
   return renderMachineNames(snapshot, holders).machines.flatMap(({ id, state, names }) => {
@@ -94,7 +94,7 @@ function machineRow(snapshot: ClusterSnapshot, machine: Machine): Row {
   };
 }
 
-/** @param present - undefined: the machine is absent */
+/** @param present - undefined if the machine is absent */
 function taskRow(
   machine: string,
   task: RebootTask,

@@ -18,7 +18,7 @@ export async function writeUpdateGroup(
   const parsed = window === null ? null : parseWindow(window);
   if (typeof parsed === 'string')
     throw new InvalidInputError(`window ${quoted(window ?? '')}: ${parsed}`);
-  // Updates can always be stopped. A resume must not turn on what was never set.
+  // Only a patch with settings may create a group. A pause or resume needs an existing one.
   const isSetting = Object.keys(patch ?? {}).some((key) => key !== 'isPaused');
   const { units, clock, origin } = writer;
   const message = `the group ${name} is being changed by others, try again`;

@@ -63,7 +63,7 @@ export function rebootRecord(
 
 function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTask {
   if (before?.type !== 'reboot') return fresh;
-  // A user's reboot minds no window. Units that did not run elsewhere are tried again.
+  // A user's reboot ignores the maintenance window, and retries units that failed to move.
   const {
     isUpdate: _isUpdate,
     window: _window,
@@ -74,7 +74,7 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
     ...kept
   } = before;
   const { origin, since, bootId } = fresh;
-  // A machine that has not rebooted tries again when its permission has a new time.
+  // A new `since` makes a machine that failed to reboot try again.
   if (before.state !== 'checking')
     return { ...kept, origin, since: before.problem === undefined ? before.since : since };
   // The machine keeps its slot, and is still compared with how it was before the update.

@@ -15,7 +15,7 @@ type Gap = Omit<UseBody['missing'][number], 'machine'>;
 
 const machinesAtOnce = 32;
 const silenceMs = 3000;
-/** No machine is asked after this time, so that the answer comes before a client gives up. */
+/** No machine is asked after this time, so that the response comes before the client's timeout. */
 const roundMs = 15_000;
 /** This is enough for 10,000 units. */
 const maxAnswerBytes = 2 * 1024 ** 2;
@@ -28,7 +28,10 @@ export async function ownSample({ meter, clock }: Asker): Promise<UseSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };
 }
 
-/** Each machine ends in one of the two lists. @throws {HttpError} 403 on a worker, which may ask no other */
+/**
+ * Polls machines for the resource counters of their units. Those that fail go into `missing`.
+ * @throws {HttpError} 403 on a worker, which may not call other machines
+ */
 export async function collectUsage(
   chosen: readonly ChosenMachine[],
   asker: Asker,

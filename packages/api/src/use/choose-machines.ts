@@ -9,7 +9,7 @@ type Records = Omit<ClusterSnapshot, 'projects'> & {
 
 export interface ChosenMachine {
   readonly machine: string;
-  /** undefined: the machine is absent. */
+  /** The machine's presence record, or undefined if it is absent. */
   readonly presence: Pick<Machine, 'apiUrl'> | undefined;
   readonly units: ReadonlySet<string>;
 }

@@ -9,9 +9,9 @@ import type { Exchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 
 /**
- * Returns the body with its type.
- * @param name - stands for the body itself in the message
- * @throws {InvalidInputError} for one fault: with the path of the field, and what belongs there
+ * Validates a body against a schema, and returns it with its type.
+ * @param name - what the message calls the body itself
+ * @throws {InvalidInputError} for one fault, with the field's path and what belongs there
  */
 export function checkBody<S extends TSchema>(schema: S, body: unknown, name = 'body'): Body<S> {
   if (fits(schema, body)) return body;
@@ -44,7 +44,7 @@ function firstError(errors: Iterable<ValueError>): ValueError | null {
   return missing;
 }
 
-/** What paths in a message start from. */
+/** The body whose fields an error message refers to, and the name that it has there. */
 interface Root {
   readonly body: unknown;
   readonly name: string;

@@ -17,19 +17,19 @@ interface Operation extends Permission {
   readonly query?: TObject;
   readonly headers?: TObject;
   readonly body?: TSchema;
-  /** Absent: JSON. */
+  /** The content type of the request body. The default is JSON. */
   readonly bodyType?: string;
-  /** By status. For a stream, the schema of one line or event. */
+  /** The schema of the response for each status. For a stream, that of one line or event. */
   readonly answers: Readonly<Record<number, TSchema>>;
-  /** Absent: JSON. */
+  /** The content type of the response. The default is JSON. */
   readonly contentType?: string;
-  /** In addition to those of all operations. */
+  /** The error codes of this operation, besides those that all operations have. */
   readonly errors?: readonly ErrorCode[];
-  /** The answer is about this musterd only, and needs no store. */
+  /** The response is about this musterd only, and needs no etcd. */
   readonly isLocal?: true;
 }
 
-/** path → method → operation. Parts of a path in braces are parameters. */
+/** The operations by path and HTTP method. Parts of a path in braces are parameters. */
 export type Operations = Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 
 interface Json {

@@ -72,7 +72,7 @@ export function readWaitRequest(body: unknown): Required<WaitRequest> {
   };
 }
 
-/** A map, because an object could not hold a key like `__proto__`. */
+/** Validates a patch of metadata. Returns a map, because an object could not hold `__proto__`. */
 export function readMetadataPatch(body: unknown): ReadonlyMap<string, string | null> {
   return new Map(Object.entries(checkBody(metadataPatch, body)));
 }
@@ -112,7 +112,7 @@ export function readJournalQuery(query: URLSearchParams): JournalQuery {
   };
 }
 
-/** 0 when it is absent. */
+/** Reads a revision from the query of a URL. Returns 0 if the parameter is absent. */
 export function readRevisionQuery(
   query: URLSearchParams,
   name: 'afterRevision' | 'newerThan' | 'since',
@@ -131,7 +131,7 @@ function readUnits(units: readonly UnitRequest[]): readonly UnitRequest[] {
   return requests;
 }
 
-/** @param path - what stands before the names of fields in a message */
+/** @param path - the prefix for the names of fields in error messages */
 function readUnit(unit: UnitRequest, path: string): UnitRequest {
   const { name, restart = false, desiredState, startFailed, stop } = unit;
   const reserved = reservedNameProblem(name);

@@ -1,11 +1,11 @@
 import * as Type from '@sinclair/typebox';
 import { count } from './schema.ts';
 
-/** Parts of several answers. Answers may get further fields in later versions. */
+/** Fields that several responses share. Later versions may add fields to any response. */
 
 export const revision = count({ description: "etcd's revision that the answer is made from." });
 
-/** Part of each answer that a musterd makes from its copy of the store. */
+/** Marks a response as stale, because musterd made it from its cache during an outage of etcd. */
 export const silentSince = Type.Optional(
   Type.Number({
     description:

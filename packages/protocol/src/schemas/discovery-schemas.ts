@@ -4,7 +4,7 @@ import { machine, origin, reason, revision, silentSince } from './common-answers
 import { count, nullable, request, words } from './schema.ts';
 import type { Body } from './schema.ts';
 
-/** Names, credentials, and the machines that have the data of units. */
+/** The schemas for names, credentials, and the machines that have the data of units. */
 
 const unit = Type.String();
 

@@ -216,7 +216,7 @@ export type EventContent = EventDetails & {
   readonly unit: string | null;
   /** Machine id. */
   readonly machine: string | null;
-  /** Who requested the change; null: no one did, or it is not known. */
+  /** Who requested the change. Null if nobody did, or if it is unknown. */
   readonly by: string | null;
   /** The reason in one phrase for people; null: there is none, or it is not known. */
   readonly reason: string | null;
@@ -228,7 +228,7 @@ export type EventContent = EventDetails & {
 export type EventBody = EventContent & {
   /** `REVISION.INDEX`. A client continues after this event by sending its id as `after`. */
   readonly id: string;
-  /** etcd's revision. All events of one transaction have the same. */
+  /** The revision of etcd, which all events of one transaction share. */
   readonly revision: Revision;
   /** Position of the changed key in the transaction. Not every position has an event. */
   readonly index: number;

@@ -24,7 +24,7 @@ export function mergedMetadata(machine: Machine, settings: MachineSettings | und
 /**
  * Applies a patch to the metadata that operators have set. A removed key stays as null if the
  * machine's configuration has the key too, or may have it because the machine is absent.
- * @param machine - null: it is absent
+ * @param machine - null if the machine is absent
  */
 export function patchMetadata(
   machine: Machine | null,

@@ -3,7 +3,7 @@ import { departures, drainStates, moveOrders, rebootStates } from '@muster/core'
 import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 
-/** Moves of units between machines, and machines that are taken out of service. */
+/** The schemas for moves of units between machines, and for drains. */
 
 const order = words(moveOrders, {
   description:
@@ -67,7 +67,7 @@ const state = words([...new Set([...drainStates, ...rebootStates])], {
     '`drained`: every unit that could go has left the machine. A reboot is `waiting`, `draining`, `rebooting` and then `checking`.',
 });
 
-/** The task of a machine in a list of machines. */
+/** A machine's drain or reboot, as the list of machines shows it. */
 export const task = nullable(
   Type.Object({
     type: words(['drain', 'reboot']),

@@ -4,7 +4,7 @@ import { machine, origin, reason, revision, silentSince } from './common-answers
 import { bringsFiles, unitName } from './requests.ts';
 import { count, nullable, request, requestList, words } from './schema.ts';
 
-/** Requests and answers about projects: directories of unit files that are applied as a whole. */
+/** The schemas for projects, which are directories of unit files that are applied as a whole. */
 
 export const projectName = Type.String({
   description: 'Name of a project.',

@@ -65,7 +65,7 @@ export const inspectQuery = Type.Object({
   machine: Type.Optional(machineId),
 });
 
-/** The query of a drain's state. */
+/** The query parameters of `GET /v1/machines/{id}/drain`. */
 export const drainQuery = Type.Object({
   force: Type.Optional(
     words(['true', 'false'], {
@@ -76,7 +76,7 @@ export const drainQuery = Type.Object({
   ),
 });
 
-/** The query of a reboot's plan. */
+/** The query parameters of `GET /v1/machines/{id}/reboot`. */
 export const rebootQuery = Type.Object({
   ...drainQuery.properties,
   with: Type.Optional(

@@ -57,7 +57,7 @@ export const restoreAnswer = Type.Object(
   { title: 'Restore' },
 );
 
-/** What the operator has seen. The request is refused if more would happen by now. */
+/** The preview that the operator has confirmed. The request is refused if more would happen now. */
 export const acceptRequest = request(
   {
     restore: Type.String({ description: 'The id of the restore.' }),

@@ -11,7 +11,7 @@ export const windowSize = request({
   columns: count({ maximum: 65_535 }),
 });
 
-/** The frame `open` has this content. */
+/** The request that starts a `musterctl run`. It is sent in the frame `open`. */
 export const runRequest = request({
   id: Type.String({ pattern: '^[0-9a-f]{8,32}$', fault: () => 'must be 8 to 32 digits of 0-9a-f' }),
   bootId: Type.String({ maxLength: 128 }),

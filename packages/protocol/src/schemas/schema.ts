@@ -2,8 +2,8 @@ import * as Type from '@sinclair/typebox';
 import { maxUnitsAtOnce } from '@muster/core';
 
 /**
- * What the schemas of /v1 have in common. One schema gives a body its TypeScript type (`types.ts`),
- * its validation (`check-body.ts`) and its place in the OpenAPI document.
+ * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`index.ts`), its
+ * validation (`check-body.ts` in the API) and its place in the OpenAPI document.
  */
 
 /** The TypeScript type of a schema, with read-only fields. */
@@ -16,9 +16,9 @@ type ReadonlyDeep<T> = T extends readonly (infer Item)[]
     : T;
 
 /**
- * Options of a schema for sentences that its keywords do not give. Each text follows the path of
- * the field, as in `machines` `must name at least one machine`. JSON has no functions, so these
- * options do not appear in the OpenAPI document.
+ * Custom validation messages for a schema. Each text follows the path of the field, as in
+ * `machines` `must name at least one machine`. They do not appear in the OpenAPI document, because
+ * JSON drops functions.
  */
 export interface Faults {
   /** What is wrong with a value of the wrong type or form. */
@@ -36,7 +36,7 @@ Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, v
   schema.enum.includes(value),
 );
 
-/** One of several words. */
+/** Creates the schema of a string enum. */
 export function words<const Word extends string>(
   values: readonly Word[],
   options: Type.SchemaOptions = {},
@@ -49,7 +49,7 @@ export function words<const Word extends string>(
   });
 }
 
-/** A whole number that JavaScript can represent exactly. It is not negative. */
+/** Creates the schema of a non-negative safe integer. */
 export function count(options: Type.IntegerOptions = {}): Type.TInteger {
   return Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, ...options });
 }

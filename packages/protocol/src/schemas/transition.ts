@@ -1,4 +1,4 @@
-/** A record before and after a change; null: it did not exist, or does not exist any more. */
+/** A record before and after a change. Either side is null if the record does not exist then. */
 export interface Transition<T> {
   /** Names of the fields in which `from` and `to` differ; empty when one of them is null. */
   readonly changed: readonly (keyof T & string)[];
@@ -24,7 +24,7 @@ function differences<T extends object>(from: T, to: T): (keyof T & string)[] {
   return names;
 }
 
-/** Texts contain only the first 8 digits of a machine id. */
+/** Shortens a machine id to the 8 digits that messages show. */
 export function shortId(machine: string): string {
   return machine.slice(0, 8);
 }

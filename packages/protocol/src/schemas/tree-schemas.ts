@@ -3,7 +3,7 @@ import { machine, revision, silentSince } from './common-answers.ts';
 import { count, nullable, words } from './schema.ts';
 import type { Body } from './schema.ts';
 
-/** The trees of files that travel with units. */
+/** The digest that identifies a tree of `Files=`. */
 
 export const treeDigest = Type.String({
   description: 'The SHA-256 of the manifest, as 64 hex digits.',
@@ -84,7 +84,7 @@ const local = Type.Optional(
 
 export const treeQuery = Type.Object({ local });
 
-/** A server puts a deployer's project before the hash. */
+/** A download key is a hash, which a server prefixes with the project for a deployer. */
 const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';
 
 export const uploadQuery = Type.Object({

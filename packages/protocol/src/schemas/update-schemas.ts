@@ -3,7 +3,7 @@ import { machine, origin, reason, revision, silentSince } from './common-answers
 import { count, nullable, request, words } from './schema.ts';
 import type { Body } from './schema.ts';
 
-/** Requests and answers about reboots, and the groups in which updates make them. */
+/** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
 
 const keyRules = {
   pattern: '^[A-Za-z0-9_.-]{1,128}$',
