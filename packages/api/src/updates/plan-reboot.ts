@@ -12,7 +12,7 @@ interface Asked {
   readonly rebooted: readonly string[];
 }
 
-/** Says what the reboot of a machine would do, by the leader's own decisions. Nothing is written. */
+/** Previews the reboot of a machine with the leader's own decision logic. Nothing is written. */
 export async function planReboot(
   context: ApiContext,
   writer: Writer,

@@ -77,6 +77,7 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
   // A new `since` makes a machine that failed to reboot try again.
   if (before.state !== 'checking')
     return { ...kept, origin, since: before.problem === undefined ? before.since : since };
-  // The machine keeps its slot, and is still compared with how it was before the update.
+  // The machine keeps its reboot slot, and its health is still compared with that before the
+  // update.
   return { ...kept, origin, since, bootId, state: 'draining', units: 0, isRepeated: true };
 }

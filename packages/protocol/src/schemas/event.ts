@@ -209,8 +209,8 @@ type EventDetails =
 /** An event without its position in the history. */
 export type EventContent = EventDetails & {
   /**
-   * ms since the epoch, by the clock of the machine that caused the event; null: not recorded. To
-   * order events of different machines, compare their revisions.
+   * In ms since the epoch, by the clock of the machine that caused the event, or null if not
+   * recorded. To order events of different machines, compare their revisions.
    */
   readonly time: number | null;
   readonly unit: string | null;
@@ -218,7 +218,7 @@ export type EventContent = EventDetails & {
   readonly machine: string | null;
   /** Who requested the change. Null if nobody did, or if it is unknown. */
   readonly by: string | null;
-  /** The reason in one phrase for people; null: there is none, or it is not known. */
+  /** The reason in one phrase for people. Null if there is none, or if it is unknown. */
   readonly reason: string | null;
   /** The whole event in one sentence for people. */
   readonly text: string;

@@ -23,7 +23,7 @@ type ReadonlyDeep<T> = T extends readonly (infer Item)[]
 export interface Faults {
   /** What is wrong with a value of the wrong type or form. */
   readonly fault?: (value: unknown) => string;
-  /** For `minItems` and `minProperties`. */
+  /** The message for a violation of `minItems` or `minProperties`. */
   readonly emptyFault?: () => string;
   /** For a key that does not match the pattern of a record. A whole sentence. */
   readonly keyFault?: (key: string) => string;
