@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { splitTarget } from './http/request-target.ts';
+import { splitPathAndQuery } from './http/request-target.ts';
 import { ApiFixture } from './testing/fixture.ts';
 import type { Answer } from './testing/fixture.ts';
 import { oddRequests } from './testing/requests.ts';
@@ -135,7 +135,7 @@ function errorFault(
 
 /** Whether the URL belongs to fleet's API; null: unclear, because the path is not normalised. */
 function isFleetUrl(url: string): boolean | null {
-  const { path } = splitTarget(url);
+  const { path } = splitPathAndQuery(url);
   if (/\.\.|%2e/i.test(path) || path.includes('//')) return null;
   return path === '/' || /^\/(?:fleet\/v1|v1-alpha)(?:\/|$)/.test(path);
 }

@@ -25,10 +25,10 @@ import { runHandlers } from './runs/handlers.ts';
 import { timerHandlers } from './timers/handlers.ts';
 import { unitHandlers } from './units/handlers.ts';
 import { updateHandlers } from './updates/handlers.ts';
-import { useHandlers } from './use/handlers.ts';
+import { usageHandlers } from './use/handlers.ts';
 import type { ClusterAccess } from './access/cluster-access.ts';
 import type { ApiContext } from './http/context.ts';
-import type { Exchange } from './http/exchange.ts';
+import type { HttpExchange } from './http/exchange.ts';
 import type { HandlersOf, Route } from './http/router.ts';
 import { operations } from './operations.ts';
 
@@ -68,7 +68,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
     ...limitsHandlers(options, options.access),
     ...changeHandlers(options),
     ...updateHandlers(options, options.access),
-    ...useHandlers(options),
+    ...usageHandlers(options),
     ...nameHandlers(options),
     ...timerHandlers(options),
     ...routeHandlers(options, options.access),
@@ -84,7 +84,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
 }
 
 function metricsRoute({ contentType, render }: MetricsPage): Route {
-  const answer = async ({ res }: Exchange): Promise<void> => {
+  const answer = async ({ res }: HttpExchange): Promise<void> => {
     const text = Buffer.from(await render());
     res.writeHead(200, { 'Content-Type': contentType, 'Content-Length': text.length });
     res.end(text);

@@ -32,5 +32,5 @@ export { writeReboot } from './updates/write-reboot.ts';
 export { writeUpdateGroup } from './updates/write-group.ts';
 export { receiversOf } from './files/holders.ts';
 export { keepTree } from './files/keep-tree.ts';
-export { askMachines, collectUsage } from './use/ask-machines.ts';
+export { askMachines, collectUsage } from './use/collect-usage.ts';
 export type { ServerSource } from './http/context.ts';

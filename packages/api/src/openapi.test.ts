@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ErrorBody, EventBody } from '@muster/protocol';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
-import type { errorAnswer } from '@muster/protocol/schemas/error-codes';
-import type { eventAnswer } from '@muster/protocol/schemas/event-schemas';
-import type { Body } from '@muster/protocol/schemas/schema';
+import type { errorResponse } from '@muster/protocol/schemas/error-codes';
+import type { eventResponse } from '@muster/protocol/schemas/event-schemas';
+import type { BodyOf } from '@muster/protocol/schemas/schema';
 import { operations } from './operations.ts';
 import { ApiFixture } from './testing/fixture.ts';
 import { buildOpenApi } from './v1/openapi.ts';
@@ -45,8 +45,8 @@ test('musterd serves the document, and each route in it', async () => {
 });
 
 test('events and errors have the types that the document describes', () => {
-  const event = (body: EventBody): Body<typeof eventAnswer> => body;
-  const error = (body: ErrorBody): Body<typeof errorAnswer> => body;
+  const event = (body: EventBody): BodyOf<typeof eventResponse> => body;
+  const error = (body: ErrorBody): BodyOf<typeof errorResponse> => body;
   expect([event, error]).toHaveLength(2);
 });
 

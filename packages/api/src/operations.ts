@@ -22,7 +22,7 @@ import { runOperations } from './runs/operations.ts';
 import { timerOperations } from './timers/operations.ts';
 import { unitOperations } from './units/operations.ts';
 import { updateOperations } from './updates/operations.ts';
-import { useOperations } from './use/operations.ts';
+import { usageOperations } from './use/operations.ts';
 
 /** All routes of /v1 with their methods. `handlers.ts` has the handlers. */
 export const operations = {
@@ -41,7 +41,7 @@ export const operations = {
   ...limitsOperations,
   ...changeOperations,
   ...updateOperations,
-  ...useOperations,
+  ...usageOperations,
   ...nameOperations,
   ...timerOperations,
   ...routeOperations,

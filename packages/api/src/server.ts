@@ -4,7 +4,7 @@ import { linkSignals, StoreUnavailableError } from '@muster/core';
 import type { Log, RunResult } from '@muster/core';
 import { fingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
-import { Gate } from './access/gate.ts';
+import { AccessGate } from './access/gate.ts';
 import { fleetErrorBody } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
 import { fleetPermission, fleetRoute, resolveFleetPath } from './fleet/paths.ts';
@@ -12,18 +12,18 @@ import { createRoutes } from './handlers.ts';
 import type { RoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
-import { sendError, statusOf } from './http/exchange.ts';
+import { sendError, httpStatusOfError } from './http/exchange.ts';
 import type { Forwarder } from './http/forwarder.ts';
 import { HttpError } from './http/http-error.ts';
 import { createPeers } from './http/peers.ts';
 import type { Peers } from './http/peers.ts';
-import { isChange } from './http/permission.ts';
+import { isMutatingRequest } from './http/permission.ts';
 import type { Permission } from './http/permission.ts';
 import { BodyMemoryLimit } from './http/request-body.ts';
-import { observe } from './http/request-observer.ts';
+import { observeRequest } from './http/request-observer.ts';
 import type { ApiObserver } from './http/request-observer.ts';
-import { splitTarget } from './http/request-target.ts';
-import { matchRoute, patternOf } from './http/router.ts';
+import { splitPathAndQuery } from './http/request-target.ts';
+import { matchRoute, routePatternOf } from './http/router.ts';
 import { ListenerSet } from './listen/listener-set.ts';
 import type { ListenOptions } from './listen/listener-set.ts';
 import { operations } from './operations.ts';
@@ -99,14 +99,14 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
   // Each request adds a listener, and Node would warn about more than 10 of them.
   setMaxListeners(0, closing.signal);
   const fleet = new FleetApi({ ...options, tokenLimit, signal: closing.signal });
-  const gate = new Gate(access, clock);
+  const gate = new AccessGate(access, clock);
   const deployers = new DeployerGate(options);
   const audit = new AuditLog(options.audit ?? (() => undefined), clock);
   let fingerprint: string | null = null;
   let ca: string | null = null;
   const answer = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
     const { method = '' } = req;
-    const { path, search } = splitTarget(req.url ?? '');
+    const { path, search } = splitPathAndQuery(req.url ?? '');
     // A certificate that is not valid yet, from a server whose clock was ahead, can only be
     // renewed.
     let caller = callerOf(req, access?.role ?? null, path === '/v1/renew' ? ca : null);
@@ -115,8 +115,8 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
     // A client that is refused on a socket uses this header to find its login for the same cluster.
     if (fingerprint !== null) res.setHeader('Muster-Cluster', fingerprint);
     const target = resolveFleetPath(path);
-    const route = target === null ? patternOf(routes, path) : fleetRoute(target);
-    observe(options.observer, { req, res, route: route ?? 'none' });
+    const route = target === null ? routePatternOf(routes, path) : fleetRoute(target);
+    observeRequest(options.observer, { req, res, route: route ?? 'none' });
     const permission =
       target === null ? permissionOf(method, route) : fleetPermission(method, target);
     try {
@@ -125,7 +125,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       const exchange = { req, res, caller, params: {}, query, bodies, signal };
       caller = await gate.identify(exchange, permission).catch((error: unknown) => {
         // If the cluster refuses this machine, report that instead of the resulting etcd error.
-        const why = statusOf(error).status === 503 ? options.refusal?.() : null;
+        const why = httpStatusOfError(error).status === 503 ? options.refusal?.() : null;
         throw why == null ? error : new HttpError(503, 'machine-refused', why);
       });
       gate.admit(caller, method, permission);
@@ -141,7 +141,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
         );
       } else await fleet.answer(target, { ...exchange, caller });
     } catch (error) {
-      const { status } = statusOf(error);
+      const { status } = httpStatusOfError(error);
       const shouldLog = !(error instanceof HttpError && error.code === 'machine-refused');
       if (status >= 500 && shouldLog && !res.destroyed && !closing.signal.aborted) {
         log.warn({ method, path, status, err: error }, 'request failed');
@@ -150,7 +150,11 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       sendError(res, shown, target === null ? undefined : fleetErrorBody);
     } finally {
       const { statusCode: status } = res;
-      if (status === 403 || isChange(method, permission) || permission.isAudited === true) {
+      if (
+        status === 403 ||
+        isMutatingRequest(method, permission) ||
+        permission.isAudited === true
+      ) {
         audit.record({ req, path, caller, from, status });
       }
       // When the server closes, handlers that wait return early, without a complete response.

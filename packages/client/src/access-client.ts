@@ -6,10 +6,10 @@ import type {
   TokenBody,
   TokenRequest,
 } from '@muster/protocol';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about tokens and certificates. */
-export function accessClient({ json }: Calls) {
+export function accessClient({ json }: RequestFunctions) {
   return {
     /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
     join: (request: JoinRequest) => json<Credentials>('POST', '/v1/join', request),

@@ -1,5 +1,5 @@
 /** The two request functions on which the parts of `ApiClient` are built. */
-export interface Calls {
+export interface RequestFunctions {
   readonly json: <T>(
     method: string,
     path: string,

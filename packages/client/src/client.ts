@@ -1,4 +1,4 @@
-import { changeHoldMs, splitLines } from '@muster/protocol';
+import { longPollTimeoutMs, splitLines } from '@muster/protocol';
 import type {
   CausesBody,
   ClusterBody,
@@ -24,22 +24,28 @@ import type {
 } from '@muster/protocol';
 import { accessClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { listClient } from './list-client.ts';
 import { maintenanceClient } from './maintenance-client.ts';
-import { sendGuarded, sendToAnyVersion } from './older-daemon.ts';
+import { sendRequiringFilesSupport, sendWithLegacyFallback } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
-import { eventsSearch, readEvents } from './read-events.ts';
+import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
-import { collectBody, readError, readJson, readSilentSince, streamOf } from './read-response.ts';
-import { relayOver } from './relay.ts';
+import {
+  collectBody,
+  parseErrorBody,
+  parseJsonResponse,
+  readSilentSince,
+  streamResponseBody,
+} from './read-response.ts';
+import { createGetRelay } from './relay.ts';
 import { restoreClient } from './restore-client.ts';
 import { runClient } from './run-client.ts';
 import { storeClient } from './store-client.ts';
-import { send, createTransport, readLocally } from './transport.ts';
-import type { ApiClientOptions, Call, TransportOptions } from './transport.ts';
+import { sendRequest, createTransport, getViaLocalSocket } from './transport.ts';
+import type { ApiClientOptions, HttpCall, TransportOptions } from './transport.ts';
 import { treeClient } from './tree-client.ts';
 
 export interface JournalOptions {
@@ -81,36 +87,36 @@ const notifyTestMs = 70_000;
  */
 export function createApiClient(
   options: ApiClientOptions,
-  afterAnswer?: (client: ApiClient) => Promise<void>,
+  afterResponse?: (client: ApiClient) => Promise<void>,
 ): ApiClient {
   const transport = createTransport(options);
   const plain = clientOver(transport, options);
-  return afterAnswer === undefined
+  return afterResponse === undefined
     ? plain
-    : clientOver(transport, options, () => afterAnswer(plain));
+    : clientOver(transport, options, () => afterResponse(plain));
 }
 
 function clientOver(
   transport: TransportOptions,
   { timeoutMs = 30_000, isPeer = false }: ApiClientOptions,
-  afterAnswer?: () => Promise<void>,
+  afterResponse?: () => Promise<void>,
 ) {
   let silentSince: number | null = null;
-  const readAnswer = async <T>(text: string): Promise<T> => {
-    const value = readJson<T>(transport, text);
+  const parseResponse = async <T>(text: string): Promise<T> => {
+    const value = parseJsonResponse<T>(transport, text);
     silentSince = readSilentSince(value) ?? silentSince;
-    await afterAnswer?.();
+    await afterResponse?.();
     return value;
   };
-  const json: Calls['json'] = async (method, path, body, signal) => {
+  const json: RequestFunctions['json'] = async (method, path, body, signal) => {
     const text = await jsonTextOf(transport, { method, path, body, silenceMs: timeoutMs, signal });
-    return readAnswer(text);
+    return parseResponse(text);
   };
-  const longPoll: Calls['longPoll'] = async (path, revision, signal) => {
-    const silenceMs = timeoutMs + (revision === 0 ? 0 : changeHoldMs);
+  const longPoll: RequestFunctions['longPoll'] = async (path, revision, signal) => {
+    const silenceMs = timeoutMs + (revision === 0 ? 0 : longPollTimeoutMs);
     const query = `${path.includes('?') ? '&' : '?'}newerThan=${revision}`;
     const call = { method: 'GET', path: `${path}${query}`, silenceMs, signal };
-    return readAnswer(await jsonTextOf(transport, call));
+    return parseResponse(await jsonTextOf(transport, call));
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   const calls = { json, longPoll };
@@ -137,14 +143,14 @@ function clientOver(
       silentSince = null;
       return since;
     },
-    relay: relayOver(transport, timeoutMs),
+    relay: createGetRelay(transport, timeoutMs),
     /** Sends a GET request and returns the raw response, also if it has an error status. */
-    rawGet: (call: Pick<Call, 'path' | 'signal' | 'usesPool'>) =>
-      send(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
+    rawGet: (call: Pick<HttpCall, 'path' | 'signal' | 'usesPool'>) =>
+      sendRequest(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
     version: () => json<VersionBody>('GET', '/v1/version'),
     /** Yields the bytes of a backup, which the caller must verify. The first read sends the request. */
     backup: (files: 'all' | 'available' | 'none') =>
-      streamOf(transport, {
+      streamResponseBody(transport, {
         method: 'GET',
         path: `/v1/backup?files=${files}`,
         silenceMs: timeoutMs,
@@ -154,7 +160,7 @@ function clientOver(
     removeNotify: () => json<NotifyBody>('DELETE', '/v1/notify'),
     testNotify: async () => {
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
-      return readAnswer<NotifyTestBody>(await jsonTextOf(transport, call));
+      return parseResponse<NotifyTestBody>(await jsonTextOf(transport, call));
     },
     causes: () => json<CausesBody>('GET', '/v1/causes'),
     servers: () => json<ServersBody>('GET', '/v1/servers'),
@@ -183,10 +189,10 @@ function clientOver(
     planUnits: (request: PlanRequest) => json<UnitsPlannedBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
     writeUnits: (requests: readonly UnitRequest[]) =>
-      sendToAnyVersion(requests, (units) => {
+      sendWithLegacyFallback(requests, (units) => {
         const write = (guard: object) =>
           json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
-        return sendGuarded(units, write, trees.trees);
+        return sendRequiringFilesSupport(units, write, trees.trees);
       }),
     destroyUnits: (names: readonly string[]) =>
       json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),
@@ -200,15 +206,15 @@ function clientOver(
     journal: (name: string, journal: JournalOptions, signal?: AbortSignal) => {
       const path = `${unitPath(name)}/journal?${journalQuery(journal)}`;
       const silenceMs = journal.follow === true ? null : timeoutMs;
-      const call = { method: 'GET', path, silenceMs, answerMs: timeoutMs, signal };
-      return streamOf(transport, call, journal.onBegin);
+      const call = { method: 'GET', path, silenceMs, responseMs: timeoutMs, signal };
+      return streamResponseBody(transport, call, journal.onBegin);
     },
     /** Yields the lines of a merged journal, in the batches in which they arrive. */
     async *mergedJournal(body: JournalRequest, signal: AbortSignal): AsyncGenerator<JournalLine[]> {
-      const call = { method: 'POST', path: '/v1/journal', body, answerMs: timeoutMs, signal };
-      const chunks = streamOf(transport, { ...call, silenceMs: journalSilenceMs });
+      const call = { method: 'POST', path: '/v1/journal', body, responseMs: timeoutMs, signal };
+      const chunks = streamResponseBody(transport, { ...call, silenceMs: journalSilenceMs });
       for await (const lines of splitLines(chunks, Infinity)) {
-        yield lines.map((line) => readJson<JournalLine>(transport, line ?? ''));
+        yield lines.map((line) => parseJsonResponse<JournalLine>(transport, line ?? ''));
       }
     },
     /**
@@ -217,23 +223,23 @@ function clientOver(
      * @throws {ApiError} also after some events. With the code `compacted`, go on after its `oldest`.
      */
     events: (query: EventsQuery, signal?: AbortSignal) => {
-      const path = `/v1/events?${eventsSearch(query)}`;
+      const path = `/v1/events?${eventsQueryString(query)}`;
       const silenceMs = eventsSilenceMs;
-      const call = { method: 'GET', path, silenceMs, answerMs: timeoutMs, signal };
-      return readEvents(streamOf(transport, call), transport.endpoint.shown);
+      const call = { method: 'GET', path, silenceMs, responseMs: timeoutMs, signal };
+      return readEvents(streamResponseBody(transport, call), transport.endpoint.shown);
     },
   };
 }
 
-async function jsonTextOf(transport: TransportOptions, call: Call): Promise<string> {
-  const local = await readLocally(transport, call);
+async function jsonTextOf(transport: TransportOptions, call: HttpCall): Promise<string> {
+  const local = await getViaLocalSocket(transport, call);
   if (local === null) return textOf(transport, call);
   if (local.status >= 200 && local.status < 300) return local.text;
-  throw new ApiError(local.status, readError(local.status, local.text));
+  throw new ApiError(local.status, parseErrorBody(local.status, local.text));
 }
 
-function textOf(transport: TransportOptions, call: Call): Promise<string> {
-  const run = async () => (await collectBody(streamOf(transport, call))).toString();
+function textOf(transport: TransportOptions, call: HttpCall): Promise<string> {
+  const run = async () => (await collectBody(streamResponseBody(transport, call))).toString();
   return transport.agent === null ? run() : transport.agent.inTurn(run);
 }
 
@@ -243,9 +249,12 @@ async function* waitLines(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WaitLine> {
   const call = { method: 'POST', path: '/v1/wait', body: request, silenceMs: waitSilenceMs };
-  for await (const lines of splitLines(streamOf(transport, { ...call, signal }), Infinity)) {
+  for await (const lines of splitLines(
+    streamResponseBody(transport, { ...call, signal }),
+    Infinity,
+  )) {
     for (const line of lines) {
-      const read = readJson<WaitLine>(transport, line ?? '');
+      const read = parseJsonResponse<WaitLine>(transport, line ?? '');
       yield read;
       if (read.type === 'end' || read.type === 'error') return;
     }

@@ -10,10 +10,10 @@ import type {
   TimersBody,
 } from '@muster/protocol';
 import { nullFor } from './api-error.ts';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about names, routes, timers, credentials and the data of units. */
-export function discoveryClient({ json }: Calls) {
+export function discoveryClient({ json }: RequestFunctions) {
   const pathOf = (name: string): string => `/v1/credentials/${encodeURIComponent(name)}`;
   return {
     names: () => json<NamesBody>('GET', '/v1/names'),

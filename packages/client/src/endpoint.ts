@@ -56,12 +56,12 @@ export function unreachable(endpoint: Endpoint, cause: unknown): UnreachableErro
 }
 
 /** Returns the `code` of a Node error, such as `ENOENT`, or '' if it has none. */
-export function codeOf(cause: unknown): unknown {
+export function nodeErrorCodeOf(cause: unknown): unknown {
   return typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : '';
 }
 
 function explain(endpoint: Endpoint, cause: unknown): string {
-  switch (codeOf(cause)) {
+  switch (nodeErrorCodeOf(cause)) {
     case 'ENOENT':
       return 'there is no such socket (is musterd running?)';
     case 'ECONNREFUSED':

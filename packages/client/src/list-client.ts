@@ -7,7 +7,7 @@ import type {
   UnitsBody,
   UnitStateBody,
 } from '@muster/protocol';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 
 export type ListClient = ReturnType<typeof listClient>;
 
@@ -27,7 +27,7 @@ function withDefaults(
  * The part of `ApiClient` that reads the long lists of machines, units and states.
  * @param keepsCopies - caches each list, and then asks only for its changes
  */
-export function listClient({ json, longPoll }: Calls, keepsCopies: boolean) {
+export function listClient({ json, longPoll }: RequestFunctions, keepsCopies: boolean) {
   const machines = new ListCopy<MachineBody>(rowKeys.machines);
   const units = new ListCopy<UnitBody>(rowKeys.units);
   const states = new ListCopy<UnitStateBody>(rowKeys.states);

@@ -7,7 +7,7 @@ import type {
   DrainRequest,
   ForgottenBody,
   GroupPatch,
-  GroupWrittenBody,
+  UpdateGroupWrittenBody,
   LossesAcceptedBody,
   MachineNamesBody,
   MachinesBody,
@@ -19,7 +19,7 @@ import type {
   RebalanceBegunBody,
   RebalancePlanBody,
   RebalanceRequest,
-  RebalanceStandingBody,
+  RebalanceStatusBody,
   RebalanceStoppedBody,
   RebootBegunBody,
   UpdatesBody,
@@ -27,10 +27,10 @@ import type {
   UseQuery,
 } from '@muster/protocol';
 import { nullFor } from './api-error.ts';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` that changes machines, and moves units between them. */
-export function maintenanceClient({ json, longPoll }: Calls) {
+export function maintenanceClient({ json, longPoll }: RequestFunctions) {
   const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
     /** Returns the current resource usage of a machine's units, as that machine measures it. */
@@ -83,7 +83,7 @@ export function maintenanceClient({ json, longPoll }: Calls) {
     updates: (afterRevision = 0) =>
       json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
     /** @param patch - null turns the updates of the group off */
-    setUpdates: (group: string, patch: GroupPatch | null): Promise<GroupWrittenBody> => {
+    setUpdates: (group: string, patch: GroupPatch | null): Promise<UpdateGroupWrittenBody> => {
       const groupPath = `/v1/updates/${encodeURIComponent(group)}`;
       return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },
@@ -104,6 +104,6 @@ export function maintenanceClient({ json, longPoll }: Calls) {
     stopRebalance: () => json<RebalanceStoppedBody>('DELETE', '/v1/rebalance'),
     /** Long-polls the status of the rebalance, like `statesAfter`. */
     rebalanceAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<RebalanceStandingBody>('/v1/rebalance', revision, signal),
+      longPoll<RebalanceStatusBody>('/v1/rebalance', revision, signal),
   };
 }

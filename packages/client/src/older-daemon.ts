@@ -7,7 +7,7 @@ import { ApiError } from './api-error.ts';
  * Such a musterd stops only units that muster has started. An unknown key has no error code of its
  * own, so any invalid request is retried, which is harmless: it is refused again.
  */
-export async function sendToAnyVersion<T>(
+export async function sendWithLegacyFallback<T>(
   units: readonly UnitRequest[],
   send: (units: readonly UnitRequest[]) => Promise<T>,
 ): Promise<T> {
@@ -27,7 +27,7 @@ export async function sendToAnyVersion<T>(
  * unchecked, so such a request gets the key `bringsFiles`, which an older musterd refuses.
  * @param assertKnowsFiles - throws a clearer error if musterd's age caused the refusal
  */
-export async function sendGuarded<T>(
+export async function sendRequiringFilesSupport<T>(
   units: readonly { readonly file?: string }[],
   send: (guard: { readonly bringsFiles?: true }) => Promise<T>,
   assertKnowsFiles: () => Promise<unknown>,

@@ -11,11 +11,14 @@ import type {
   RevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
-import type { Calls } from './calls.ts';
-import { sendGuarded } from './older-daemon.ts';
+import type { RequestFunctions } from './calls.ts';
+import { sendRequiringFilesSupport } from './older-daemon.ts';
 
 /** The part of `ApiClient` that applies directories of unit files. */
-export function projectClient({ json, longPoll }: Calls, assertKnowsFiles: () => Promise<unknown>) {
+export function projectClient(
+  { json, longPoll }: RequestFunctions,
+  assertKnowsFiles: () => Promise<unknown>,
+) {
   const path = (project: string): string => `/v1/projects/${encodeURIComponent(project)}`;
   return {
     /** Returns what an apply would do. Nothing is written. */
@@ -23,7 +26,7 @@ export function projectClient({ json, longPoll }: Calls, assertKnowsFiles: () =>
       json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
     applyProject: (project: string, request: ProjectRequest) =>
-      sendGuarded(
+      sendRequiringFilesSupport(
         request.units ?? [],
         (guard) =>
           json<AppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),

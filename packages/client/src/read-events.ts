@@ -28,7 +28,7 @@ export type EventsLine =
   | { readonly type: 'position'; readonly id: string }
   | { readonly type: 'end'; readonly id: string };
 
-export function eventsSearch({ after, follow, units, machines, types }: EventsQuery): string {
+export function eventsQueryString({ after, follow, units, machines, types }: EventsQuery): string {
   const query = new URLSearchParams();
   if (after !== undefined) query.set('after', after);
   if (follow !== undefined) query.set('follow', String(follow));

@@ -2,22 +2,22 @@ import type { IncomingMessage } from 'node:http';
 import type { ErrorBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
-import { receive, send } from './transport.ts';
-import type { Call, TransportOptions } from './transport.ts';
+import { readResponseBody, sendRequest } from './transport.ts';
+import type { HttpCall, TransportOptions } from './transport.ts';
 
 /** Large enough for an error that refuses every unit of the largest allowed request. */
 const maxErrorBytes = 32 * 1024 * 1024;
 
 /** Sends a request and yields the body of its response. @throws {ApiError} if that is an error */
-export async function* streamOf(
+export async function* streamResponseBody(
   transport: TransportOptions,
-  call: Call,
+  call: HttpCall,
   onBegin?: () => void,
 ): AsyncGenerator<Uint8Array> {
-  const response = await send(transport, call);
+  const response = await sendRequest(transport, call);
   await throwIfError(transport, response);
   onBegin?.();
-  yield* receive(transport, response);
+  yield* readResponseBody(transport, response);
 }
 
 export async function throwIfError(
@@ -28,16 +28,16 @@ export async function throwIfError(
   if (status >= 200 && status < 300) return;
   const pieces: Uint8Array[] = [];
   let size = 0;
-  for await (const piece of receive(transport, response)) {
+  for await (const piece of readResponseBody(transport, response)) {
     size += piece.length;
     if (size > maxErrorBytes) break;
     pieces.push(piece);
   }
-  throw new ApiError(status, readError(status, Buffer.concat(pieces).toString('utf8')));
+  throw new ApiError(status, parseErrorBody(status, Buffer.concat(pieces).toString('utf8')));
 }
 
 /** Parses an error body. A proxy in front of musterd may send one in another format. */
-export function readError(status: number, text: string): ErrorBody {
+export function parseErrorBody(status: number, text: string): ErrorBody {
   const message = `musterd answered with status ${status} and no explanation`;
   const unexplained = { error: { code: 'unknown', message } };
   if (!text.startsWith('{"error":{')) return unexplained;
@@ -50,7 +50,7 @@ export function readError(status: number, text: string): ErrorBody {
 }
 
 /** @throws {UnreachableError} when the text is not JSON: another program may have answered */
-export function readJson<T>({ endpoint }: TransportOptions, text: string): T {
+export function parseJsonResponse<T>({ endpoint }: TransportOptions, text: string): T {
   try {
     const value: T = JSON.parse(text);
     return value;

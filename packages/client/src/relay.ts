@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import { send } from './transport.ts';
-import type { Call, TransportOptions } from './transport.ts';
+import { sendRequest } from './transport.ts';
+import type { HttpCall, TransportOptions } from './transport.ts';
 
-interface RelayedRead extends Pick<Call, 'path' | 'signal' | 'acceptEncoding'> {
+interface RelayedRead extends Pick<HttpCall, 'path' | 'signal' | 'acceptEncoding'> {
   /** True if the response may never end. Other requests then do not queue behind this one. */
   readonly isStream: boolean;
 }
@@ -13,11 +13,11 @@ export type Relay = (
   pass: (response: IncomingMessage) => Promise<void>,
 ) => Promise<void>;
 
-export function relayOver(transport: TransportOptions, timeoutMs: number): Relay {
+export function createGetRelay(transport: TransportOptions, timeoutMs: number): Relay {
   return ({ isStream, ...read }, pass) => {
-    const limits = { answerMs: timeoutMs, silenceMs: isStream ? null : timeoutMs };
+    const limits = { responseMs: timeoutMs, silenceMs: isStream ? null : timeoutMs };
     const run = async (): Promise<void> =>
-      pass(await send(transport, { method: 'GET', ...read, ...limits }));
+      pass(await sendRequest(transport, { method: 'GET', ...read, ...limits }));
     return isStream || transport.agent === null ? run() : transport.agent.inTurn(run);
   };
 }

@@ -1,25 +1,25 @@
 import type {
-  AcceptedBody,
-  AcceptRequest,
+  RestoreAcceptedBody,
+  AcceptRestoreRequest,
   KeptFilesBody,
-  ReleasedBody,
+  KeptCopiesReleasedBody,
   RestoreBody,
 } from '@muster/protocol';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about the hold after a restore, and about kept units. */
-export function restoreClient({ json, longPoll }: Calls) {
+export function restoreClient({ json, longPoll }: RequestFunctions) {
   return {
     restore: () => json<RestoreBody>('GET', '/v1/restore'),
     /** Long-polls the status of the restore, like `statesAfter`. */
     restoreAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<RestoreBody>('/v1/restore', revision, signal),
     /** Asks the leader to end the hold. Does not wait for it. */
-    acceptRestore: (request: AcceptRequest) =>
-      json<AcceptedBody>('POST', '/v1/restore/accept', request),
+    acceptRestore: (request: AcceptRestoreRequest) =>
+      json<RestoreAcceptedBody>('POST', '/v1/restore/accept', request),
     /** Releases copies kept since a restore, so that the records apply again. Does not wait. */
-    releaseKept: (copies: ReleasedBody['copies']) =>
-      json<ReleasedBody>('POST', '/v1/kept/release', { copies }),
+    releaseKept: (copies: KeptCopiesReleasedBody['copies']) =>
+      json<KeptCopiesReleasedBody>('POST', '/v1/kept/release', { copies }),
     keptFiles: (machine: string) =>
       json<KeptFilesBody>('GET', `/v1/machines/${encodeURIComponent(machine)}/kept-files`),
   };

@@ -1,22 +1,31 @@
 import type { RunPlaceBody, RunsStoppedBody } from '@muster/protocol';
-import type { Calls } from './calls.ts';
+import type { RequestFunctions } from './calls.ts';
 import { unreachable } from './endpoint.ts';
-import { collectBody, readJson, streamOf, throwIfError } from './read-response.ts';
+import {
+  collectBody,
+  parseJsonResponse,
+  streamResponseBody,
+  throwIfError,
+} from './read-response.ts';
 import { RunChannel, runProtocol } from './run-channel.ts';
-import { send } from './transport.ts';
+import { sendRequest } from './transport.ts';
 import type { TransportOptions } from './transport.ts';
 
 /** The timeout for stopping runs. It exceeds the 90 s that systemd gives a process to exit. */
 const stopMs = 120_000;
 
-export function runClient({ json }: Calls, transport: TransportOptions, timeoutMs: number) {
+export function runClient(
+  { json }: RequestFunctions,
+  transport: TransportOptions,
+  timeoutMs: number,
+) {
   const pathOf = (unit: string, what: string, machine: string | undefined): string => {
     const query = machine === undefined ? '' : `?machine=${encodeURIComponent(machine)}`;
     return `/v1/units/${encodeURIComponent(unit)}/${what}${query}`;
   };
   const connect = async (path: string, signal?: AbortSignal): Promise<RunChannel> => {
     const call = { method: 'POST', path, upgrade: runProtocol, silenceMs: timeoutMs, signal };
-    const response = await send(transport, call);
+    const response = await sendRequest(transport, call);
     if (response.statusCode === 101) return new RunChannel(response.socket);
     await throwIfError(transport, response);
     response.destroy();
@@ -24,7 +33,10 @@ export function runClient({ json }: Calls, transport: TransportOptions, timeoutM
   };
   const stop = async <T>(path: string, silenceMs: number, signal?: AbortSignal): Promise<T> => {
     const call = { method: 'DELETE', path, silenceMs, signal };
-    return readJson<T>(transport, (await collectBody(streamOf(transport, call))).toString());
+    return parseJsonResponse<T>(
+      transport,
+      (await collectBody(streamResponseBody(transport, call))).toString(),
+    );
   };
   return {
     hasRuns: async () => {

@@ -1,6 +1,6 @@
 import type { ClientTls } from './endpoint.ts';
 
-const limitMs = 10_000;
+const timeoutMs = 10_000;
 
 /**
  * Asks a musterd for its time, in ms since the epoch and rounded down to a second. Its certificate
@@ -20,7 +20,7 @@ export function timeAt(
       resolve(Number.isNaN(time) ? null : time);
       response.on('error', () => undefined).resume();
     });
-    const timer = setTimeout(() => request.destroy(new Error('no answer')), limitMs);
+    const timer = setTimeout(() => request.destroy(new Error('no answer')), timeoutMs);
     request.on('error', () => resolve(null)).on('close', () => clearTimeout(timer));
   });
 }

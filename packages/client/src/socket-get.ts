@@ -8,19 +8,19 @@ export interface SocketRequest {
   readonly silenceMs: number | null;
 }
 
-interface SocketAnswer {
+interface SocketResponse {
   readonly status: number;
   /** The keys are header names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
   readonly text: string;
 }
 
-type Head = Omit<SocketAnswer, 'text'> & { readonly bodyAt: number };
+type Head = Omit<SocketResponse, 'text'> & { readonly bodyAt: number };
 
 const maxHeadBytes = 64 * 1024;
 
 /** Whether path and headers are printable ASCII. Other requests need node:http to encode them. */
-export function isPlain({ path, headers }: SocketRequest): boolean {
+export function isPlainAsciiRequest({ path, headers }: SocketRequest): boolean {
   return /^[!-~]+$/.test(path) && /^[ -~]*$/.test(Object.values(headers).join(''));
 }
 
@@ -29,7 +29,7 @@ export function isPlain({ path, headers }: SocketRequest): boolean {
  * short command. It speaks HTTP/1.0, so the answer is never chunked. An answer without a length
  * ends with the connection, and the caller has to check that it is complete.
  */
-export function socketGet(request: SocketRequest): Promise<SocketAnswer> {
+export function socketGet(request: SocketRequest): Promise<SocketResponse> {
   const { socketPath, path, headers, silenceMs } = request;
   const fields = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return new Promise((resolve, reject) => {
@@ -54,12 +54,13 @@ export function socketGet(request: SocketRequest): Promise<SocketAnswer> {
     });
     socket.on('end', () => settle(true));
     socket.on('error', reject);
-    if (silenceMs !== null) socket.setTimeout(silenceMs, () => socket.destroy(noAnswer(silenceMs)));
+    if (silenceMs !== null)
+      socket.setTimeout(silenceMs, () => socket.destroy(responseTimeoutError(silenceMs)));
     socket.write(`GET ${path} HTTP/1.0\r\nHost: localhost\r\n${fields.join('')}\r\n`);
   });
 }
 
-export function noAnswer(ms: number): Error {
+export function responseTimeoutError(ms: number): Error {
   return new Error(`no answer within ${Math.round(ms / 100) / 10} s`);
 }
 

@@ -1,7 +1,7 @@
 import type { SignedNotice } from '@muster/core/recovery';
 import { UnreachableError } from './endpoint.ts';
-import { collectBody, streamOf } from './read-response.ts';
-import type { Call, TransportOptions } from './transport.ts';
+import { collectBody, streamResponseBody } from './read-response.ts';
+import type { HttpCall, TransportOptions } from './transport.ts';
 
 /** This is enough for the addresses of 10,000 machines. */
 const maxAnswerBytes = 1 << 20;
@@ -11,8 +11,12 @@ const maxAnswerBytes = 1 << 20;
  * etcd. It returns JSON texts, which the caller must validate, because workers are not trusted.
  */
 export function storeClient(transport: TransportOptions) {
-  const textOf = async (call: Omit<Call, 'path' | 'silenceMs'>): Promise<string> => {
-    const answer = streamOf(transport, { ...call, path: '/v1/local/store', silenceMs: null });
+  const textOf = async (call: Omit<HttpCall, 'path' | 'silenceMs'>): Promise<string> => {
+    const answer = streamResponseBody(transport, {
+      ...call,
+      path: '/v1/local/store',
+      silenceMs: null,
+    });
     const tooLong = (): Error => new UnreachableError('the answer is too long');
     return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
   };

@@ -3,7 +3,7 @@ import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node
 import { DeployerCheck } from './deployer-check.ts';
 import { parseEndpoints, unreachable, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, Target } from './endpoint.ts';
-import { isPlain, noAnswer, socketGet } from './socket-get.ts';
+import { isPlainAsciiRequest, responseTimeoutError, socketGet } from './socket-get.ts';
 import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 
@@ -27,7 +27,7 @@ export interface ApiClientOptions extends Target {
   readonly pool?: Agent;
 }
 
-/** Where requests currently go. `send` updates it, so that a client keeps a working endpoint. */
+/** Where requests currently go. `sendRequest` updates it, so that a client keeps a working endpoint. */
 interface Destination {
   readonly endpoint: Endpoint;
   /** These are tried in turn if no connection is made to `endpoint`. */
@@ -57,7 +57,7 @@ export interface TransportOptions extends Destination {
   readonly agent: StreamAgent | null;
 }
 
-export interface Call {
+export interface HttpCall {
   readonly method: string;
   /** The path from `/v1` on, with the query. */
   readonly path: string;
@@ -70,7 +70,7 @@ export interface Call {
   /** The request fails when the server sends nothing for this long. Null means no timeout. */
   readonly silenceMs: number | null;
   /** If set, it replaces `silenceMs` until the response begins. */
-  readonly answerMs?: number;
+  readonly responseMs?: number;
   /** The timeout until the response begins, including the time to connect. */
   readonly deadlineMs?: number;
   /** Uses a connection of the pool. Only for reads, because the request may be sent twice. */
@@ -129,7 +129,10 @@ const lastConnectMs = 10_000;
 class NotSentError extends UnreachableError {}
 
 /** Sends a request, and resolves when the response begins. It is never carried out twice. */
-export async function send(options: TransportOptions, call: Call): Promise<IncomingMessage> {
+export async function sendRequest(
+  options: TransportOptions,
+  call: HttpCall,
+): Promise<IncomingMessage> {
   const { endpoint, fallback, onServers } = options;
   const response = await sendToFirst(options, call);
   const { 'muster-servers': servers, 'muster-cluster': cluster } = response.headers;
@@ -140,7 +143,7 @@ export async function send(options: TransportOptions, call: Call): Promise<Incom
   if (!switchToFallback(options, { endpoint, fallback }, response.statusCode, cluster))
     return response;
   response.destroy();
-  return send(options, call);
+  return sendRequest(options, call);
 }
 
 /** Switches to the fallback target, if there is one, after a unix socket has responded with 403. */
@@ -156,10 +159,10 @@ function switchToFallback(
   return target !== null;
 }
 
-/** The fast path for a GET on the local socket. Returns null if the call needs `send` instead. */
-export async function readLocally(
+/** The fast path for a GET on the local socket. Returns null if the call needs `sendRequest` instead. */
+export async function getViaLocalSocket(
   options: TransportOptions,
-  { method, path, silenceMs, signal }: Call,
+  { method, path, silenceMs, signal }: HttpCall,
 ): Promise<{ readonly status: number; readonly text: string } | null> {
   const { endpoint, fallback, others, agent, trace, user } = options;
   if (endpoint.type !== 'unix' || others.length > 0 || agent !== null) return null;
@@ -170,7 +173,7 @@ export async function readLocally(
     headers: callerHeaders(user),
     silenceMs,
   };
-  if (method !== 'GET' || signal !== undefined || !isPlain(request)) return null;
+  if (method !== 'GET' || signal !== undefined || !isPlainAsciiRequest(request)) return null;
   const begun = process.uptime();
   const { status, headers, text } = await socketGet(request).catch((cause: unknown) => {
     throw unreachable(endpoint, cause);
@@ -181,7 +184,7 @@ export async function readLocally(
     : { status, text };
 }
 
-async function sendToFirst(options: TransportOptions, call: Call): Promise<IncomingMessage> {
+async function sendToFirst(options: TransportOptions, call: HttpCall): Promise<IncomingMessage> {
   const { remedy } = options;
   if (options.others.length === 0 && remedy === undefined) return sendChecked(options, call, null);
   const all = [options.endpoint, ...options.others];
@@ -207,7 +210,7 @@ async function sendToFirst(options: TransportOptions, call: Call): Promise<Incom
 
 async function sendChecked(
   current: TransportOptions,
-  call: Call,
+  call: HttpCall,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
   if (current.deployer === undefined) return sendOnce(current, call, limitMs);
@@ -215,20 +218,21 @@ async function sendChecked(
   const options = { ...current };
   const { deployer, endpoint } = current;
   if (!deployer.isUnderstoodBy(endpoint)) {
-    const silenceMs = call.answerMs ?? call.silenceMs;
+    const silenceMs = call.responseMs ?? call.silenceMs;
     const question = { method: 'GET', path: '/v1/version', silenceMs, signal: call.signal };
     const response = await sendOnce(options, question, limitMs);
     if (response.statusCode !== 200) return response;
-    await deployer.confirm(endpoint, receive(options, response));
+    await deployer.confirm(endpoint, readResponseBody(options, response));
   }
   return sendOnce(options, call, limitMs);
 }
 
-function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: Call): void {
-  const { answerMs, silenceMs, deadlineMs } = call;
-  const timeOut = (ms: number): void => void request.destroy(unreachable(endpoint, noAnswer(ms)));
+function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: HttpCall): void {
+  const { responseMs, silenceMs, deadlineMs } = call;
+  const timeOut = (ms: number): void =>
+    void request.destroy(unreachable(endpoint, responseTimeoutError(ms)));
   const timer = deadlineMs === undefined ? undefined : setTimeout(timeOut, deadlineMs, deadlineMs);
-  let allowedMs = answerMs ?? silenceMs ?? 0;
+  let allowedMs = responseMs ?? silenceMs ?? 0;
   request.setTimeout(allowedMs).on('timeout', () => timeOut(allowedMs));
   request.once('close', () => clearTimeout(timer));
   request.once('response', () => {
@@ -259,7 +263,7 @@ function whenConnected(request: ClientRequest, limitMs: number, then: () => void
  */
 function sendOnce(
   options: TransportOptions,
-  call: Call,
+  call: HttpCall,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
   const { endpoint, trace } = options;
@@ -317,7 +321,7 @@ function sendOnce(
 }
 
 /** Yields the body of a response. @throws {UnreachableError} when the connection breaks */
-export async function* receive(
+export async function* readResponseBody(
   options: TransportOptions,
   response: IncomingMessage,
 ): AsyncGenerator<Uint8Array> {
@@ -344,7 +348,7 @@ function open(
 
 function requestOptions(
   { endpoint, user, tls, agent, pool, deployer }: TransportOptions,
-  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: Call,
+  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: HttpCall,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
   const target =
@@ -382,7 +386,7 @@ export type Upload = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
  * A failed write could hide the server's error response. So the body waits for `100 Continue`, and
  * keep-alive makes the server leave the connection open if it refuses later.
  */
-export const uploadHeaders = {
+const uploadHeaders = {
   'Content-Type': 'application/octet-stream',
   'Transfer-Encoding': 'chunked',
   Expect: '100-continue',
@@ -390,7 +394,7 @@ export const uploadHeaders = {
 } as const;
 
 /** Writes a body no faster than the server reads it, until the response begins. */
-export async function writeUpload(request: ClientRequest, upload: Upload): Promise<void> {
+async function writeUpload(request: ClientRequest, upload: Upload): Promise<void> {
   let isAnswered = false;
   let wake = (): void => undefined;
   request.once('response', () => (isAnswered = true));

@@ -34,20 +34,20 @@ export async function readManifest(
   answer: AsyncIterable<Uint8Array>,
   digest: Digest,
 ): Promise<Manifest> {
-  return unpackManifest(await gather(answer, maxPackedManifestBytes), digest);
+  return unpackManifest(await collectLimitedBody(answer, maxPackedManifestBytes), digest);
 }
 
 /** @throws {InvalidInputError} if the answer does not fit the manifest */
-export async function readSelection(
+export async function readFileSelection(
   answer: AsyncIterable<Uint8Array>,
   manifest: Manifest,
 ): Promise<Selection> {
-  const selection = new Uint8Array(await gather(answer));
+  const selection = new Uint8Array(await collectLimitedBody(answer));
   selectedFiles(manifest, selection);
   return selection;
 }
 
-export async function* uploadOf(
+export async function* encodeTreeUpload(
   manifest: Uint8Array,
   files: FileStream,
 ): AsyncGenerator<Uint8Array> {
@@ -58,7 +58,7 @@ export async function* uploadOf(
 }
 
 /** Collects a body up to a size limit, because an untrusted worker could exhaust the memory. */
-export function gather(
+export function collectLimitedBody(
   answer: AsyncIterable<Uint8Array>,
   maxBytes = maxShortBytes,
 ): Promise<Buffer> {

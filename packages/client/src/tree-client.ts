@@ -1,9 +1,9 @@
 import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
 import { ApiError, nullFor } from './api-error.ts';
-import type { Calls } from './calls.ts';
-import { readJson, streamOf } from './read-response.ts';
-import type { Call, TransportOptions } from './transport.ts';
+import type { RequestFunctions } from './calls.ts';
+import { parseJsonResponse, streamResponseBody } from './read-response.ts';
+import type { HttpCall, TransportOptions } from './transport.ts';
 
 export interface PutOptions {
   /** The `downloadKey` of each URL from which the tree was downloaded. */
@@ -24,15 +24,18 @@ const bodies = () => import('./tree-bodies.ts');
  * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
  * each method throws an {ApiError} with the code `older-version`.
  */
-export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: TreeClientOptions) {
+export function treeClient(
+  { json }: RequestFunctions,
+  { transport, timeoutMs, isPeer }: TreeClientOptions,
+) {
   const explainAge = (error: unknown): never => {
     if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
     const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
     throw new ApiError(409, { error: { code: 'older-version', message } });
   };
-  async function* stream(call: Omit<Call, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+  async function* stream(call: Omit<HttpCall, 'silenceMs'>): AsyncGenerator<Uint8Array> {
     try {
-      yield* streamOf(transport, { ...call, silenceMs: timeoutMs });
+      yield* streamResponseBody(transport, { ...call, silenceMs: timeoutMs });
     } catch (error) {
       explainAge(error);
     }
@@ -77,7 +80,7 @@ export function treeClient({ json }: Calls, { transport, timeoutMs, isPeer }: Tr
       const { gather, packManifest, uploadOf } = await bodies();
       const upload = uploadOf(await packManifest(manifest), files);
       const answer = await gather(stream({ method: 'PUT', path, upload, signal }));
-      return readJson<TreeStoredBody>(transport, answer.toString());
+      return parseJsonResponse<TreeStoredBody>(transport, answer.toString());
     },
     /**
      * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.

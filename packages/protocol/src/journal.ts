@@ -1,11 +1,11 @@
 import type * as schemas from './schemas/journal-schemas.ts';
-import type { Body } from './schemas/schema.ts';
+import type { BodyOf } from './schemas/schema.ts';
 
-export type JournalRequest = Body<typeof schemas.journalRequest>;
-export type JournalPosition = Body<typeof schemas.journalPosition>;
-export type JournalLine = Body<typeof schemas.journalLine>;
+export type JournalRequest = BodyOf<typeof schemas.journalRequest>;
+export type JournalPosition = BodyOf<typeof schemas.journalPosition>;
+export type JournalLine = BodyOf<typeof schemas.journalLine>;
 export type JournalEntry = Extract<JournalLine, { type: 'entry' }>;
-export type LocalJournalLine = Body<typeof schemas.localJournalLine>;
+export type LocalJournalLine = BodyOf<typeof schemas.localJournalLine>;
 
 /** Advances a journal position past an entry. The client does so too, to resume at any server. */
 export function positionAfter(

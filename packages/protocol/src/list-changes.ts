@@ -1,7 +1,7 @@
 /* musterd and its clients have to agree on these rules of lists. This file also runs in browsers. */
 
 /** The timeout of a long poll, in which `newerThan` makes a list wait for a change. */
-export const changeHoldMs = 20_000;
+export const longPollTimeoutMs = 20_000;
 
 /** The key of a row in each long list. The lists are sorted by it. */
 export const rowKeys = {

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { versionAnswer } from '@muster/protocol/schemas/cluster-answers';
+import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
 import type { Operations } from '../v1/openapi.ts';
 
 export const aboutOperations = {
@@ -7,7 +7,7 @@ export const aboutOperations = {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary: 'Version and state of this musterd. Works without a store.',
-      answers: { 200: versionAnswer },
+      responses: { 200: versionResponse },
       isLocal: true,
     },
   },
@@ -15,7 +15,7 @@ export const aboutOperations = {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary: 'This document.',
-      answers: { 200: Type.Object({}, { additionalProperties: true }) },
+      responses: { 200: Type.Object({}, { additionalProperties: true }) },
       isLocal: true,
     },
   },

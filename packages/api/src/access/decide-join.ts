@@ -6,13 +6,13 @@ import { assertSameRole, certificateLifeMs, rightsOf, tokenId } from '@muster/tr
 import type { TimedOrigin } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
 
-export const maxSkewMs = 5 * 60_000;
+export const maxClockSkewMs = 5 * 60_000;
 
 /**
  * Validates a join request, and returns the name for its certificate.
  * @throws {InvalidInputError | HttpError} if it does not match the token, or the clocks differ
  */
-export function checkApplication(token: Token, request: JoinRequest, now: number): string {
+export function validateJoinRequest(token: Token, request: JoinRequest, now: number): string {
   const { machine, time } = request;
   if (token.name !== null) {
     if (machine === undefined) return token.name;
@@ -25,7 +25,7 @@ export function checkApplication(token: Token, request: JoinRequest, now: number
   if (token.role === 'server' && (isIP(address) === 0 || address.includes('%'))) {
     throw new InvalidInputError('a server needs an IP address: name it with --address');
   }
-  if (Math.abs(time - now) > maxSkewMs) {
+  if (Math.abs(time - now) > maxClockSkewMs) {
     const [own, server] = [time, now].map((ms) => new Date(ms).toISOString());
     const message = `the clocks differ by more than 5 minutes: it is ${own} on ${machine.hostname} and ${server} on the server; set them right`;
     throw new HttpError(409, 'clock-skew', message);

@@ -4,24 +4,24 @@ import { isOwnName, prefixOf } from '@muster/core/confinement';
 import { projectRequest } from '@muster/protocol/schemas/project-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { ApiContext } from '../http/context.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { isChange } from '../http/permission.ts';
+import { isMutatingRequest } from '../http/permission.ts';
 import type { DeployerScope, Permission } from '../http/permission.ts';
 import { peekJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { readDestroyRequest, readUnitsRequest } from '../v1/read-request.ts';
 import {
-  confinedCluster,
-  isConfinedText,
-  ownsName,
-  ownTrees,
-  wasOn,
-  withoutLimits,
+  snapshotWithProjectLimits,
+  isFileConfinedToProject,
+  projectOwnsUnitName,
+  treeDigestsOfProject,
+  wasUnitOnMachine,
+  noLimitsError,
 } from './deployer-rights.ts';
-import { HourlyBudgets, recordBytes } from './hourly-budgets.ts';
+import { DeployerWriteBudgets, bytesChargedPerRecord } from './hourly-budgets.ts';
 
-interface Asked extends Pick<Exchange, 'params' | 'query'> {
+interface Asked extends Pick<HttpExchange, 'params' | 'query'> {
   readonly snapshot: ClusterSnapshot;
   readonly project: string;
   readonly body: unknown;
@@ -63,25 +63,26 @@ const scopes: Readonly<Record<DeployerScope, Scope>> = {
  */
 export class DeployerGate {
   readonly #units: UnitRegistry;
-  readonly #budgets: HourlyBudgets;
+  readonly #budgets: DeployerWriteBudgets;
 
   constructor({ units, clock }: ApiContext) {
     this.#units = units;
-    this.#budgets = new HourlyBudgets(clock);
+    this.#budgets = new DeployerWriteBudgets(clock);
   }
 
   /** Returns the exchange with the project's budget. @throws {HttpError} 403 or 429 */
-  async admit(exchange: Exchange, permission: Permission): Promise<Exchange> {
+  async admit(exchange: HttpExchange, permission: Permission): Promise<HttpExchange> {
     if (permission.deployers === undefined) return exchange;
     const { req, caller, params, query } = exchange;
     const project = caller.project ?? forbid(`the record of ${caller.name} names no project`);
     const { readsBody, check, isRetreat } = scopes[permission.deployers];
     const body = readsBody === true ? await peekJson(exchange) : null;
-    const snapshot = await confinedCluster(this.#units, project);
-    if (snapshot === null) throw withoutLimits(project);
+    const snapshot = await snapshotWithProjectLimits(this.#units, project);
+    if (snapshot === null) throw noLimitsError(project);
     check({ snapshot, project, params, query, body });
     const budget = this.#budgets.of(project, isRetreat?.(body) ?? req.method === 'DELETE');
-    if (isChange(req.method ?? '', permission)) budget.spend('etcd', recordBytes);
+    if (isMutatingRequest(req.method ?? '', permission))
+      budget.spend('etcd', bytesChargedPerRecord);
     return { ...exchange, budget };
   }
 }
@@ -99,7 +100,7 @@ function checkRevision(asked: Asked): void {
 }
 
 function checkName({ snapshot, project }: Asked, name: string): void {
-  if (ownsName(snapshot, project, name)) return;
+  if (projectOwnsUnitName(snapshot, project, name)) return;
   forbid(`unit ${quoted(name)} is not in project ${project}, so this needs an admin`);
 }
 
@@ -112,7 +113,7 @@ function checkCopy(asked: Asked, name: string): void {
   const { snapshot, query } = asked;
   checkName(asked, name);
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit ${quoted(name)} does not exist`);
-  if (query.getAll('machine').every((machine) => wasOn(snapshot, name, machine))) return;
+  if (query.getAll('machine').every((machine) => wasUnitOnMachine(snapshot, name, machine))) return;
   forbid(`a deployer can ask only the machines that have or had unit ${quoted(name)}`);
 }
 
@@ -128,7 +129,7 @@ function checkRun(asked: Asked): void {
   } = asked;
   checkCopy(asked, name);
   const states = query.getAll('machine').flatMap((id) => snapshot.states.get(name)?.get(id) ?? []);
-  if (states.every(({ hash }) => isConfinedText(snapshot, project, hash))) return;
+  if (states.every(({ hash }) => isFileConfinedToProject(snapshot, project, hash))) return;
   forbid(`the machine has no confined file of unit ${quoted(name)} yet: apply the project first`);
 }
 
@@ -161,7 +162,8 @@ function checkCredential({ project, params: { credential = '' } }: Asked): void 
 }
 
 function checkTree({ snapshot, project, params: { digest = '' } }: Asked): void {
-  if (!ownTrees(snapshot, project).has(digest)) forbid(`no revision of ${project} has these files`);
+  if (!treeDigestsOfProject(snapshot, project).has(digest))
+    forbid(`no revision of ${project} has these files`);
 }
 
 function forbid(message: string): never {

@@ -4,9 +4,9 @@ import { StoreUnavailableError } from '@muster/core';
 import type { Clock, Holder, HolderView, Unsubscribe } from '@muster/core';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { Caller, PeerCertificate } from '../http/caller.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { isChange, whyForbidden } from '../http/permission.ts';
+import { isMutatingRequest, whyForbidden } from '../http/permission.ts';
 import type { Permission } from '../http/permission.ts';
 import { isUpgrade } from '../http/upgrade.ts';
 import { checkBody } from '../v1/check-body.ts';
@@ -24,7 +24,7 @@ interface Connection {
  * certificates that are revoked. Until etcd has been read once, no certificate is accepted,
  * except for operations with `worksWithoutStore`.
  */
-export class Gate {
+export class AccessGate {
   readonly #access: ClusterAccess | null;
   readonly #clock: Clock;
   readonly #connections = new Map<Socket, Connection>();
@@ -39,7 +39,7 @@ export class Gate {
   }
 
   /** Returns the caller with the rights that it has for this request. @throws {HttpError} 403 */
-  async identify({ req, res, caller }: Exchange, permission: Permission): Promise<Caller> {
+  async identify({ req, res, caller }: HttpExchange, permission: Permission): Promise<Caller> {
     let known = caller;
     const access = this.#access;
     const { method = '', socket } = req;
@@ -59,7 +59,7 @@ export class Gate {
       const { project } = holder;
       if (caller.role === 'deployer' && project !== undefined) known = { ...caller, project };
       // A run may last for days, so a revocation does not wait for its end.
-      const isAwaited = isChange(method, permission) && !isUpgrade(req);
+      const isAwaited = isMutatingRequest(method, permission) && !isUpgrade(req);
       this.#track(socket, { certificate, change: isAwaited ? res : null });
       res.setHeader('Muster-Servers', serverUrls(view.holders().values(), access).join(','));
     }

@@ -4,41 +4,47 @@ import type { HolderBody, NewTokenBody, TokenBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/access-schemas';
 import { createToken, renderToken, rightsOf, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
-import { noteForAudit } from '../http/audit.ts';
-import { originOf } from '../http/caller.ts';
+import { addAuditFields } from '../http/audit.ts';
+import { requestOrigin } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { onWorker } from '../http/permission.ts';
+import { workerRefusalMessage } from '../http/permission.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { confinedCluster } from './deployer-rights.ts';
-import { join, JoinLimits, renew } from './join.ts';
+import { snapshotWithProjectLimits } from './deployer-rights.ts';
+import { handleJoin, JoinRateLimiter, handleCertificateRenewal } from './join.ts';
 import type { accessOperations } from './operations.ts';
 import { revokeCertificates } from './revoke.ts';
 
-type Action = (exchange: Exchange, access: ClusterAccess, origin: TimedOrigin) => Promise<unknown>;
+type Action = (
+  exchange: HttpExchange,
+  access: ClusterAccess,
+  origin: TimedOrigin,
+) => Promise<unknown>;
 
 export function accessHandlers(
   context: ApiContext,
   own?: ClusterAccess,
 ): HandlersOf<typeof accessOperations> {
   const { units, self, clock } = context;
-  const limits = new JoinLimits(clock);
-  const answer = (status: number, action: Action) => async (exchange: Exchange) => {
+  const limits = new JoinRateLimiter(clock);
+  const answer = (status: number, action: Action) => async (exchange: HttpExchange) => {
     const at = clock.now();
-    const origin = { ...originOf(exchange.req, self.hostname, at), at };
+    const origin = { ...requestOrigin(exchange.req, self.hostname, at), at };
     sendJson(exchange.res, status, await action(exchange, accessOfServer(own), origin));
   };
   return {
     '/v1/join': {
-      POST: answer(200, (exchange, access) => join(exchange, { access, units, limits, clock })),
+      POST: answer(200, (exchange, access) =>
+        handleJoin(exchange, { access, units, limits, clock }),
+      ),
     },
-    '/v1/renew': { POST: answer(200, renew) },
+    '/v1/renew': { POST: answer(200, handleCertificateRenewal) },
     '/v1/tokens': {
       GET: answer(200, async (_, { registry }, { at }) => {
         const valid = (await registry.tokens()).filter(({ expiresAt }) => expiresAt > at);
@@ -54,7 +60,7 @@ export function accessHandlers(
     },
     '/v1/certificates/{holder}': {
       DELETE: answer(200, async ({ params }, access, origin) => {
-        const name = checkBody(schemas.holderName, params['holder'], 'the holder');
+        const name = checkBody(schemas.identityName, params['holder'], 'the holder');
         if (name === self.machineId) {
           throw new ConflictError(
             `${self.hostname} does not revoke its own certificate: ask another server, or run "musterctl leave" there`,
@@ -72,7 +78,7 @@ export function accessHandlers(
 
 function accessOfServer(access?: ClusterAccess): ClusterAccess {
   if (access?.role === 'server') return access;
-  if (access !== undefined) throw new HttpError(403, 'forbidden', onWorker);
+  if (access !== undefined) throw new HttpError(403, 'forbidden', workerRefusalMessage);
   const message =
     'this cluster was not made by "musterctl init", so it issues no tokens and no certificates';
   throw new HttpError(409, 'no-authority', message);
@@ -80,7 +86,7 @@ function accessOfServer(access?: ClusterAccess): ClusterAccess {
 
 async function postToken(
   { units }: ApiContext,
-  exchange: Exchange,
+  exchange: HttpExchange,
   access: ClusterAccess,
   origin: TimedOrigin,
 ): Promise<NewTokenBody> {
@@ -89,7 +95,7 @@ async function postToken(
   if (
     role === 'deployer' &&
     project !== undefined &&
-    (await confinedCluster(units, project)) === null
+    (await snapshotWithProjectLimits(units, project)) === null
   ) {
     throw new ConflictError(
       `project ${project} has no limits, so it can have no deployer: run "musterctl limits set ${project}" first`,
@@ -99,11 +105,14 @@ async function postToken(
   const valid = validSeconds === undefined ? {} : { validMs: validSeconds * 1000 };
   const servers = serverUrls(await access.registry.holders(), access);
   const token = await createToken(access.registry, { ...rights, name, origin, ...valid });
-  noteForAudit(exchange.req, { token: token.id, for: { name, ...rights } });
+  addAuditFields(exchange.req, { token: token.id, for: { name, ...rights } });
   return { ...token, servers };
 }
 
-async function deleteToken({ params }: Exchange, { registry }: ClusterAccess): Promise<TokenBody> {
+async function deleteToken(
+  { params }: HttpExchange,
+  { registry }: ClusterAccess,
+): Promise<TokenBody> {
   const id = checkBody(schemas.tokenId, params['token'], 'the id of a token');
   const token = (await registry.tokens()).find(({ hash }) => tokenId(hash) === id);
   if (token === undefined) {

@@ -1,13 +1,16 @@
 import { formatBytes } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Budget } from '../http/exchange.ts';
+import type { WriteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 
 /** The bytes charged for each write, to cover its own records and those that it causes. */
-export const recordBytes = 1024;
+export const bytesChargedPerRecord = 1024;
 
-export function bytesOf(units: number, texts: Iterable<string>): number {
-  return [...texts].reduce((sum, text) => sum + Buffer.byteLength(text), units * recordBytes);
+export function bytesChargedForUnits(units: number, texts: Iterable<string>): number {
+  return [...texts].reduce(
+    (sum, text) => sum + Buffer.byteLength(text),
+    units * bytesChargedPerRecord,
+  );
 }
 
 const hourMs = 3600_000;
@@ -20,7 +23,7 @@ const stores = {
  * Limits the bytes that a project's deployers write per hour, so that they cannot fill etcd or the
  * keepers. An hour begins with the first write. Each musterd counts on its own, in memory.
  */
-export class HourlyBudgets {
+export class DeployerWriteBudgets {
   readonly #clock: Clock;
   readonly #hours = new Map<string, { readonly endsAt: number; readonly spent: number }>();
 
@@ -29,7 +32,7 @@ export class HourlyBudgets {
   }
 
   /** @param isRetreat - the request may use twice the budget, so that a team can still end a bad release */
-  of(project: string, isRetreat: boolean): Budget {
+  of(project: string, isRetreat: boolean): WriteBudget {
     return { spend: (store, bytes) => this.#spend(project, store, bytes, isRetreat) };
   }
 

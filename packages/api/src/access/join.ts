@@ -14,20 +14,20 @@ import {
   tokenId,
 } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
-import { noteForAudit } from '../http/audit.ts';
-import type { Exchange } from '../http/exchange.ts';
+import { addAuditFields } from '../http/audit.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { checkApplication, decideJoin, maxSkewMs } from './decide-join.ts';
-import { closeEtcdTo, updateHolder } from './revoke.ts';
+import { validateJoinRequest, decideJoin, maxClockSkewMs } from './decide-join.ts';
+import { revokeEtcdAccess, updateIdentityRecord } from './revoke.ts';
 
 interface JoinContext {
   readonly access: ClusterAccess;
   readonly units: UnitRegistry;
-  readonly limits: JoinLimits;
+  readonly limits: JoinRateLimiter;
   readonly clock: Clock;
 }
 
@@ -38,22 +38,25 @@ const bodyMs = 10_000;
  * Exchanges a token for certificates. The record is written before they are signed, so that every
  * certificate can be revoked. If musterd dies on the way, the same request can be sent again.
  */
-export async function join(exchange: Exchange, context: JoinContext): Promise<Credentials> {
+export async function handleJoin(
+  exchange: HttpExchange,
+  context: JoinContext,
+): Promise<Credentials> {
   const { access, units, limits, clock } = context;
   const from = exchange.req.socket.remoteAddress ?? 'socket';
   // The body is read first, so that slow clients do not occupy the limited slots for joins.
   const request = await readRequest(exchange);
   return limits.run(from, async () => {
     const token = await findToken(request.secret, from, context);
-    noteForAudit(exchange.req, { token: tokenId(token.hash) });
-    const name = checkApplication(token, request, clock.now());
-    if (token.role === 'server') await assertHeedsHold(request, units);
+    addAuditFields(exchange.req, { token: tokenId(token.hash) });
+    const name = validateJoinRequest(token, request, clock.now());
+    if (token.role === 'server') await assertSupportsHold(request, units);
     const publicKey = await readSigningRequest(request.request);
     const { machine } = request;
     const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
     const facts = { name, token, machine, keyHash: sha256(publicKey), origin };
     let details: Credentials['details'];
-    const holder = await updateHolder(access.registry, name, async (before) => {
+    const holder = await updateIdentityRecord(access.registry, name, async (before) => {
       // Check the token again: a revocation deletes tokens before it writes the record just read.
       await findToken(request.secret, from, context);
       const present = machine === undefined ? null : await units.machine(name);
@@ -64,20 +67,20 @@ export async function join(exchange: Exchange, context: JoinContext): Promise<Cr
       details = await access.hooks?.admit({ ...machine, ...more }, exchange.signal);
       // Revoke only after admission, so that a refused clone does not lock out the original.
       if (before !== null && before.generation !== generation) {
-        await closeEtcdTo(before, access, 'replaced');
+        await revokeEtcdAccess(before, access, 'replaced');
       }
       return after;
     });
     // People may log in at a server whose clock is ahead of theirs.
-    const validAt = Math.max(request.time - maxSkewMs, origin.at - certificateLifeMs);
+    const validAt = Math.max(request.time - maxClockSkewMs, origin.at - certificateLifeMs);
     const credentials = await credentialsOf(exchange, access, { holder, publicKey, validAt });
     return { ...credentials, ...(details === undefined ? {} : { details }) };
   });
 }
 
 /** Gives the caller new certificates for the key, the name and the role that it has. */
-export async function renew(
-  exchange: Exchange,
+export async function handleCertificateRenewal(
+  exchange: HttpExchange,
   access: ClusterAccess,
   origin: TimedOrigin,
 ): Promise<Credentials> {
@@ -86,7 +89,7 @@ export async function renew(
     throw new ConflictError('there is nothing to renew: this request came without a certificate');
   }
   const publicKey = certificate.x509.publicKey.export({ type: 'spki', format: 'der' });
-  const holder = await updateHolder(access.registry, name, async (before) => {
+  const holder = await updateIdentityRecord(access.registry, name, async (before) => {
     const isKnown = before?.generation === certificate.generation && before.role === role;
     if (!isKnown || before.revoked !== undefined) {
       const message = `the cluster does not list this certificate of ${name} as valid; ask an admin for a new token`;
@@ -99,12 +102,12 @@ export async function renew(
   });
   // The new certificate is valid from when the old one was issued, in case this clock is ahead. It
   // must not begin much earlier, because version 0.1 renews once half of the lifetime has passed.
-  const validAt = Math.min(certificate.expiresAt - certificateLifeMs, origin.at) - maxSkewMs;
+  const validAt = Math.min(certificate.expiresAt - certificateLifeMs, origin.at) - maxClockSkewMs;
   return credentialsOf(exchange, access, { holder, publicKey, validAt });
 }
 
 /** Refuses an older server, which sends no version, during a hold. As leader it would ignore it. */
-async function assertHeedsHold({ details }: JoinRequest, units: UnitRegistry): Promise<void> {
+async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry): Promise<void> {
   if (details?.['recordVersion'] !== undefined) return;
   await units.assertNotHeld().catch((error: unknown) => {
     if (!(error instanceof RestoreHeldError)) throw error;
@@ -114,7 +117,7 @@ async function assertHeedsHold({ details }: JoinRequest, units: UnitRegistry): P
   });
 }
 
-async function readRequest(exchange: Exchange): Promise<JoinRequest> {
+async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {
   const timer = setTimeout(() => exchange.req.destroy(), bodyMs);
   try {
     return checkBody(joinRequest, await readJson(exchange, maxBodyBytes));
@@ -138,13 +141,13 @@ async function findToken(
 }
 
 async function credentialsOf(
-  { req }: Exchange,
+  { req }: HttpExchange,
   access: ClusterAccess,
   { holder, ...request }: { holder: Holder; publicKey: Buffer; validAt: number },
 ): Promise<Credentials> {
   const servers = serverUrls(await access.registry.holders(), access);
   const issued = await issue(await readAuthorities(access.registry), holder, request);
-  noteForAudit(req, { issued: { name: holder.name, ...rightsOf(holder) } });
+  addAuditFields(req, { issued: { name: holder.name, ...rightsOf(holder) } });
   return { ...issued, ...rightsOf(holder), servers };
 }
 
@@ -155,7 +158,7 @@ const windowMs = 60_000;
 const maxAddresses = 10_000;
 
 /** Limits the work that callers without a certificate can cause. */
-export class JoinLimits {
+export class JoinRateLimiter {
   readonly #clock: Clock;
   /** The times at which each address has sent a wrong token, in boot-clock ms. */
   readonly #wrong = new Map<string, readonly number[]>();

@@ -9,7 +9,7 @@ export const accessOperations = {
       summary: 'Exchanges the secret of a token for certificates.',
       roles: 'anybody',
       body: access.joinRequest,
-      answers: { 200: access.credentialsAnswer },
+      responses: { 200: access.issuedCertificatesResponse },
       errors: [...errors, 'clock-skew', 'machine-present', 'too-many-attempts'],
     },
   },
@@ -17,41 +17,41 @@ export const accessOperations = {
     POST: {
       summary: 'Gives the caller new certificates for the key that it has.',
       roles: ['reader', 'worker', 'server'],
-      answers: { 200: access.credentialsAnswer },
+      responses: { 200: access.issuedCertificatesResponse },
       errors,
     },
   },
   '/v1/tokens': {
     GET: {
       summary: 'The tokens that are valid, without their secrets.',
-      answers: { 200: access.tokensAnswer },
+      responses: { 200: access.tokensResponse },
       errors: ['no-authority'],
     },
     POST: {
       summary: 'Creates a token.',
       body: access.tokenRequest,
-      answers: { 201: access.newTokenAnswer },
+      responses: { 201: access.newTokenResponse },
       errors,
     },
   },
   '/v1/tokens/{token}': {
     DELETE: {
       summary: 'Revokes the token with this id. Certificates from it stay valid.',
-      answers: { 200: access.tokenAnswer },
+      responses: { 200: access.tokenResponse },
       errors: ['no-authority', 'not-found'],
     },
   },
   '/v1/certificates': {
     GET: {
       summary: 'Who has certificates.',
-      answers: { 200: access.holdersAnswer },
+      responses: { 200: access.identitiesResponse },
       errors: ['no-authority'],
     },
   },
   '/v1/certificates/{holder}': {
     DELETE: {
       summary: 'Revokes all certificates and tokens of a name or machine-id.',
-      answers: { 200: access.holderAnswer },
+      responses: { 200: access.identityResponse },
       errors: [...errors, 'not-found'],
     },
   },

@@ -15,18 +15,18 @@ export async function revokeCertificates(
   { origin, why }: { readonly origin: Origin; readonly why: RevocationCause },
 ): Promise<Holder | null> {
   const { registry } = access;
-  const holder = await updateHolder(registry, name, async (before) => {
+  const holder = await updateIdentityRecord(registry, name, async (before) => {
     for (const token of await registry.tokens()) {
       if (token.name === name) await registry.deleteToken(token.hash);
     }
     if (before === null) return null;
     return before.revoked === undefined ? { ...before, revoked: origin } : before;
   });
-  if (holder !== null) await closeEtcdTo(holder, access, why);
+  if (holder !== null) await revokeEtcdAccess(holder, access, why);
   return holder;
 }
 
-export async function closeEtcdTo(
+export async function revokeEtcdAccess(
   holder: Holder,
   { hooks }: Pick<ClusterAccess, 'hooks'>,
   why: RevocationCause,
@@ -43,7 +43,7 @@ const maxAttempts = 20;
  * Updates an identity's record, and retries after a conflict.
  * @param change - returns its argument if there is nothing to write
  */
-export async function updateHolder<Result extends Holder | null>(
+export async function updateIdentityRecord<Result extends Holder | null>(
   registry: AccessRegistry,
   name: string,
   change: (before: Holder | null) => Promise<Result>,

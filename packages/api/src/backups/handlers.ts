@@ -1,11 +1,11 @@
 import { backupQuery } from '@muster/protocol/schemas/backup-schemas';
-import { noteForAudit } from '../http/audit.ts';
+import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { Transfer } from '../http/transfer.ts';
+import { BinaryTransfer } from '../http/transfer.ts';
 import { checkQuery } from '../v1/check-body.ts';
 import type { backupOperations } from './operations.ts';
 
@@ -24,7 +24,7 @@ export function backupHandlers(
   source: BackupSource | undefined,
 ): HandlersOf<typeof backupOperations> {
   const streams = new StreamLimit(maxBackups, 'backups');
-  const sendBackup = async (exchange: Exchange): Promise<void> => {
+  const sendBackup = async (exchange: HttpExchange): Promise<void> => {
     const { req, res, query, signal } = exchange;
     const { files = 'all' } = checkQuery(backupQuery, query);
     if (source === undefined) {
@@ -35,11 +35,11 @@ export function backupHandlers(
     res.setHeader('Cache-Control', 'no-store');
     try {
       await streams.run(() =>
-        Transfer.run(exchange, clock, (transfer) => transfer.send(source(files, signal))),
+        BinaryTransfer.run(exchange, clock, (transfer) => transfer.send(source(files, signal))),
       );
     } finally {
       // The status is 200 even if the response broke off, so the audit line says whether it did.
-      noteForAudit(req, { files, isComplete: res.writableEnded });
+      addAuditFields(req, { files, isComplete: res.writableEnded });
     }
   };
   return { '/v1/backup': { GET: sendBackup } };

@@ -1,5 +1,5 @@
 import { backupBytes, backupQuery } from '@muster/protocol/schemas/backup-schemas';
-import { binaryType } from '../http/transfer.ts';
+import { binaryContentType } from '../http/transfer.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const backupOperations = {
@@ -9,8 +9,8 @@ export const backupOperations = {
       summary:
         'A backup of the cluster, with its authorities and credentials. It is not encrypted.',
       query: backupQuery,
-      contentType: binaryType,
-      answers: { 200: backupBytes },
+      contentType: binaryContentType,
+      responses: { 200: backupBytes },
       errors: ['own-etcd', 'too-many-streams', 'tree-missing'],
     },
   },

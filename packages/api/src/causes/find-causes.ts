@@ -1,7 +1,7 @@
 import { causesOf, conditionOf } from '@muster/core';
 import type { Explainer } from '@muster/core';
 import { renderProjects, stuckRollingChanges } from '../projects/render-projects.ts';
-import { renderAbsent } from '../render/absent-machines.ts';
+import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
 
 type Known = Pick<Parameters<typeof causesOf>[0], 'snapshot' | 'now' | 'silentSince' | 'survey'>;
@@ -18,7 +18,7 @@ export function findCauses(
     ...known,
     copies: renderStates(snapshot, (state) => conditionOf(state, null) !== 'up'),
     pending: explainer.pending(snapshot),
-    absent: renderAbsent(snapshot),
+    absent: renderAbsentMachines(snapshot),
     stuckRollouts: projects.filter(({ state }) => state === 'stuck'),
     stuckRollingChanges: stuck,
   });

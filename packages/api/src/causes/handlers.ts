@@ -5,8 +5,8 @@ import type { CausesBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { sendList } from '../lists/answer-list.ts';
-import { snapshotFor } from '../lists/list-snapshot.ts';
+import { sendList } from '../lists/list-handlers.ts';
+import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { stuckRollingChanges } from '../projects/render-projects.ts';
 import { findCauses } from './find-causes.ts';
 import type { causeOperations } from './operations.ts';
@@ -76,7 +76,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
   return {
     '/v1/causes': {
       GET: async (exchange) => {
-        const snapshot = await snapshotFor(exchange, context);
+        const snapshot = await snapshotForRequest(exchange, context);
         const reboots = [...snapshot.maintenance.keys()].some((id) =>
           rebootsAsPlanned(snapshot, id),
         );

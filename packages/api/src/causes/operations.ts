@@ -1,4 +1,4 @@
-import { causesAnswer } from '@muster/protocol/schemas/cluster-answers';
+import { causesResponse } from '@muster/protocol/schemas/cluster-responses';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
@@ -6,7 +6,7 @@ export const causeOperations = {
   '/v1/causes': {
     GET: snapshotOperation(
       'What is wrong in the cluster, why, and what can be done.',
-      causesAnswer,
+      causesResponse,
     ),
   },
 } as const satisfies Operations;

@@ -1,35 +1,35 @@
 import { nextAfterStop, templateOf } from '@muster/core';
 import type { Change, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
 import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
-import { catchUpMs } from '../http/retry.ts';
-import { fileFailure, getsGoodFile } from './failed-file.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
+import { storedFailureOfUnitFile, getsLastGoodFile } from './failed-file.ts';
 
-export type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
+type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
 
 /**
  * Returns a note for each unit whose file has failed in a rolling change. It reads the cluster only
  * if there is such a unit.
  * @param units - the units as they will be after the request
  */
-export async function changeNotes(
+export async function failedChangeNotes(
   registry: UnitRegistry,
   changes: ReadonlyMap<string, Change>,
   units: readonly Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>[],
 ): Promise<ReadonlyMap<string, ChangeNote>> {
   const held = units.flatMap((unit) => {
-    const failure = unit.rolling === undefined ? null : fileFailure({ changes }, unit);
+    const failure = unit.rolling === undefined ? null : storedFailureOfUnitFile({ changes }, unit);
     return failure === null ? [] : { unit, failure };
   });
   if (held.length === 0) return new Map();
   const latest = Math.max(...[...changes.values()].map(({ modRevision }) => modRevision));
-  const snapshot = await (await registry.cluster()).atLeast(latest, catchUpMs);
+  const snapshot = await (await registry.cluster()).atLeast(latest, viewCatchUpMs);
   const bodies = new Map<ChangeFailure, FailedChangeBody>();
   return new Map(
     held.map(({ unit, failure }) => {
       const group = templateOf(unit.name) ?? unit.name;
-      const failedChange = bodies.get(failure) ?? renderFailure(snapshot, group, failure);
+      const failedChange = bodies.get(failure) ?? renderFailedChange(snapshot, group, failure);
       bodies.set(failure, failedChange);
-      const isGood = unit.desiredState === 'launched' && getsGoodFile(snapshot, unit, failure);
+      const isGood = unit.desiredState === 'launched' && getsLastGoodFile(snapshot, unit, failure);
       return [unit.name, { failedChange, getsGoodFile: isGood }];
     }),
   );
@@ -38,12 +38,14 @@ export async function changeNotes(
 export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBody {
   const changes = [...snapshot.changes.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .flatMap(({ name, failures }) => failures.map((each) => renderFailure(snapshot, name, each)));
+    .flatMap(({ name, failures }) =>
+      failures.map((each) => renderFailedChange(snapshot, name, each)),
+    );
   return { revision: snapshot.revision, changes };
 }
 
 /** @param name - the template or unit under which the `Change` is stored */
-export function renderFailure(
+function renderFailedChange(
   snapshot: ClusterSnapshot,
   name: string,
   failure: ChangeFailure,

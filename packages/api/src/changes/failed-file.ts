@@ -17,7 +17,7 @@ type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
  * Returns the stored failure that blocks the rollout of the unit's file, or null. Unlike
  * `holdingFailure`, it also covers a unit without `rolling`, and ignores a failed restart.
  */
-export function fileFailure(
+export function storedFailureOfUnitFile(
   records: Pick<ClusterSnapshot, 'changes'>,
   unit: Wanted,
 ): ChangeFailure | null {
@@ -31,12 +31,12 @@ export function fileFailure(
  * Whether the leader runs a unit of a failed change with another file than the failed one.
  * @param snapshot - the cluster before the request
  */
-export function getsGoodFile(
+export function getsLastGoodFile(
   snapshot: ClusterSnapshot,
   unit: Wanted & Pick<Unit, 'desiredState'>,
   failure: ChangeFailure,
 ): boolean {
-  const files = holdersOf(snapshot, unit.name).map((stored) =>
+  const files = holderAssignmentsOf(snapshot, unit.name).map((stored) =>
     heldFile(snapshot, { unit, failure }, { stored, present: stored.hash, isRestarted: true }),
   );
   if (files.length === 0) return fileWithoutCopy(snapshot, unit) !== unit.hash;
@@ -44,7 +44,7 @@ export function getsGoodFile(
 }
 
 /** Lists the units that run a failed file, and would get their last good one if they moved. */
-export function goodAfterMove(
+export function unitsRolledBackByMove(
   snapshot: ClusterSnapshot,
   names: Iterable<string>,
 ): { readonly getGoodFile?: readonly string[] } {
@@ -52,22 +52,22 @@ export function goodAfterMove(
     const unit = snapshot.units.get(name);
     const failure = unit && failureOfNewFile(snapshot, unit);
     if (unit === undefined || failure == null) return false;
-    if (holdersOf(snapshot, name)[0]?.hash !== unit.hash) return false;
+    if (holderAssignmentsOf(snapshot, name)[0]?.hash !== unit.hash) return false;
     const copy = { stored: undefined, present: unit.hash, isRestarted: false };
     const { isGlobal } = storedFacts(snapshot, name, unit.hash);
     return !isGlobal && heldFile(snapshot, { unit, failure }, copy) !== unit.hash;
   };
-  if (snapshot.changes.size === 0 || !areChangesHeeded(snapshot)) return {};
+  if (snapshot.changes.size === 0 || !leaderSupportsChangeRecords(snapshot)) return {};
   const getGoodFile = [...names].filter(changes).sort();
   return getGoodFile.length === 0 ? {} : { getGoodFile };
 }
 
-export function holdersOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
+export function holderAssignmentsOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
   return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
 }
 
 /** Whether the leader supports the records of rolling changes. An older one lets them go stale. */
-export function areChangesHeeded({ leader }: Pick<ClusterSnapshot, 'leader'>): boolean {
+export function leaderSupportsChangeRecords({ leader }: Pick<ClusterSnapshot, 'leader'>): boolean {
   return leader === null || knowsFeature(leader, 'checks');
 }
 
@@ -75,11 +75,11 @@ export function areChangesHeeded({ leader }: Pick<ClusterSnapshot, 'leader'>): b
  * Reads the records of rolling changes that apply to these units. With an older leader it returns
  * none, because that leader would never restart or stop a copy that is meant to keep its file.
  */
-export async function heededChanges(
+export async function readApplicableChanges(
   registry: UnitRegistry,
   units: readonly string[],
 ): Promise<ClusterSnapshot['changes']> {
   const changes = await registry.changes(units);
   if (![...changes.values()].some(({ failures }) => failures.length > 0)) return changes;
-  return areChangesHeeded((await registry.cluster()).snapshot()) ? changes : new Map();
+  return leaderSupportsChangeRecords((await registry.cluster()).snapshot()) ? changes : new Map();
 }

@@ -1,10 +1,10 @@
 import { projectName } from '@muster/protocol/schemas/project-schemas';
-import { writerOf } from '../http/context.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { readUnitName } from '../v1/read-request.ts';
 import { renderFailedChanges } from './change-notes.ts';
@@ -13,8 +13,8 @@ import type { RetryTarget } from './plan-retry.ts';
 import { retryChange } from './retry-change.ts';
 
 export function changeHandlers(context: ApiContext): HandlersOf<typeof changeOperations> {
-  const retry = async (exchange: Exchange, target: RetryTarget): Promise<void> => {
-    const body = await retryChange(writerOf(exchange, context), target);
+  const retry = async (exchange: HttpExchange, target: RetryTarget): Promise<void> => {
+    const body = await retryChange(writeContextOf(exchange, context), target);
     sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
   };
   return {

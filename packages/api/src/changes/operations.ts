@@ -1,4 +1,4 @@
-import * as changes from '@muster/protocol/schemas/change-answers';
+import * as changes from '@muster/protocol/schemas/change-responses';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
@@ -8,7 +8,7 @@ export const changeOperations = {
   '/v1/failed-changes': {
     GET: snapshotOperation(
       'The rolling changes that a stored failure holds back.',
-      changes.failedChangesAnswer,
+      changes.failedChangesResponse,
     ),
   },
   '/v1/units/{name}/retry': {
@@ -16,7 +16,7 @@ export const changeOperations = {
       changesUnits: true,
       deployers: 'unit',
       summary: 'Tries the failed change of a unit or template again (202), if there is one.',
-      answers: { 200: changes.retryAnswer, 202: changes.retryAnswer },
+      responses: { 200: changes.retryResponse, 202: changes.retryResponse },
       errors: retryErrors,
     },
   },
@@ -25,7 +25,7 @@ export const changeOperations = {
       changesUnits: true,
       deployers: 'project',
       summary: 'Tries again what has failed in the rollout of a project (202), if anything has.',
-      answers: { 200: changes.retryAnswer, 202: changes.retryAnswer },
+      responses: { 200: changes.retryResponse, 202: changes.retryResponse },
       errors: retryErrors,
     },
   },

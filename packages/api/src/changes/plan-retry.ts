@@ -25,8 +25,8 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { doesAnswer } from '../render/current-state.ts';
-import { holdersOf } from './failed-file.ts';
+import { isStateForAssignment } from '../render/current-state.ts';
+import { holderAssignmentsOf } from './failed-file.ts';
 
 /** What to retry. An instance selects the change of its whole template. */
 export type RetryTarget = { readonly project: string } | { readonly unit: string };
@@ -90,7 +90,7 @@ function scopeOf(
     const isOpen =
       changeOf(snapshot, target.unit) !== null ||
       members.some((unit) =>
-        holdersOf(snapshot, unit.name).some((copy) => waitsForTurn(unit, copy)),
+        holderAssignmentsOf(snapshot, unit.name).some((copy) => waitsForTurn(unit, copy)),
       );
     const unfinished = members.filter(({ rolling }) => isOpen && rolling !== undefined);
     return { members, unfinished: new Set(unfinished) };
@@ -109,7 +109,7 @@ function scopeOf(
  */
 function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitWrite | null {
   const { name, hash, modRevision } = unit;
-  const holders = holdersOf(snapshot, unit.name);
+  const holders = holderAssignmentsOf(snapshot, unit.name);
   const machines = holders
     .filter((copy) => hasToRestart(snapshot, unit, copy))
     .map(({ machine }) => machine);
@@ -130,7 +130,7 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   const facts = storedFacts(snapshot, unit.name, unit.hash);
   if (facts.isOnce) return presentProgress(snapshot, unit).state === 'failed';
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
-  if (!doesAnswer(state, copy)) return false;
+  if (!isStateForAssignment(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
   // Unhealthy copies may still serve, as with a wrong health check. Restart only the first one.
   if (

@@ -1,8 +1,8 @@
 import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
 import type { RetryBody } from '@muster/protocol';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs, conflictPauseMs, retryOnConflict } from '../http/retry.ts';
+import { viewCatchUpMs, conflictPauseMs, retryOnConflict } from '../http/retry.ts';
 import { planRetry } from './plan-retry.ts';
 import type { RetryPlan, RetryTarget } from './plan-retry.ts';
 
@@ -13,7 +13,7 @@ const maxAttempts = 10;
  * between, the failures still hold the change back, and the request can be repeated.
  * @throws {NotFoundError} @throws {HttpError} 409
  */
-export async function retryChange(writer: Writer, target: RetryTarget): Promise<RetryBody> {
+export async function retryChange(writer: WriteContext, target: RetryTarget): Promise<RetryBody> {
   const { units: registry, origin, clock, signal } = writer;
   const view = await registry.cluster();
   const known = await latestRevision(registry, target);
@@ -22,7 +22,7 @@ export async function retryChange(writer: Writer, target: RetryTarget): Promise<
   const units = new Set<string>();
   let written = 0;
   const body = await retryOnConflict<RetryBody>(async () => {
-    const snapshot = await view.atLeast(Math.max(known, written), catchUpMs);
+    const snapshot = await view.atLeast(Math.max(known, written), viewCatchUpMs);
     const plan = planRetry(snapshot, target, origin);
     for (const name of plan.units) units.add(name);
     // A unit or a change that fails again at once is not tried twice for one request.

@@ -1,15 +1,15 @@
 import { StoreUnavailableError } from '@muster/core';
 import { countVotes, lacksMajority, votesPhrase } from '@muster/core/recovery';
-import type { RebalancePlanBody, RebalanceStandingBody } from '@muster/protocol';
-import { writerOf } from '../http/context.ts';
+import type { RebalancePlanBody, RebalanceStatusBody } from '@muster/protocol';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { renderRebalance } from '../render/policy.ts';
 import { renderCluster } from '../render/render.ts';
-import { renderRolling } from '../render/rolling-changes.ts';
+import { renderRollingChanges } from '../render/rolling-changes.ts';
 import { readPolicyRequest, readRebalanceRequest } from '../v1/read-request.ts';
 import type { clusterOperations } from './operations.ts';
 import { writePolicy } from './write-policy.ts';
@@ -19,7 +19,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
   const { explainer, clock } = context;
   const summary = snapshotHandler(context, (s) => ({
     ...renderCluster(s),
-    ...renderRolling(s, explainer, clock.monotonic()),
+    ...renderRollingChanges(s, explainer, clock.monotonic()),
   }));
   return {
     '/v1/cluster': {
@@ -29,20 +29,20 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
       PATCH: async (exchange) => {
         const patch = readPolicyRequest(await readJson(exchange));
-        sendJson(exchange.res, 200, await writePolicy(writerOf(exchange, context), patch));
+        sendJson(exchange.res, 200, await writePolicy(writeContextOf(exchange, context), patch));
       },
     },
     '/v1/rebalance': {
-      GET: snapshotHandler(context, (s): RebalanceStandingBody => {
+      GET: snapshotHandler(context, (s): RebalanceStatusBody => {
         return { revision: s.revision, rebalance: renderRebalance(s) };
       }),
       POST: async (exchange) => {
         const request = readRebalanceRequest(await readJson(exchange));
-        const body = await beginRebalance(writerOf(exchange, context), request);
+        const body = await beginRebalance(writeContextOf(exchange, context), request);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
       DELETE: async (exchange) => {
-        const body = await stopRebalance(writerOf(exchange, context));
+        const body = await stopRebalance(writeContextOf(exchange, context));
         sendJson(exchange.res, body.result === 'ending' ? 202 : 200, body);
       },
     },
@@ -56,18 +56,18 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
 }
 
 /** If etcd has not been read within this time, the servers are polled to find out why. */
-const patienceMs = 1000;
+const quorumCheckDelayMs = 1000;
 
 /**
  * Waits for the first read of the cluster, but fails early if etcd has lost its quorum.
  * @throws {StoreUnavailableError}
  */
-export async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promise<void> {
+async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promise<void> {
   if (servers?.isManaged !== true) return;
   const over = new AbortController();
   const read = units.cluster().finally(() => over.abort());
   const failEarly = async (): Promise<unknown> => {
-    await clock.sleep(patienceMs, over.signal);
+    await clock.sleep(quorumCheckDelayMs, over.signal);
     const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
     const votes = survey && countVotes(survey);
     if (votes === null || !lacksMajority(votes)) return read;

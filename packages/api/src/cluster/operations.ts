@@ -1,40 +1,40 @@
-import * as cluster from '@muster/protocol/schemas/cluster-answers';
+import * as cluster from '@muster/protocol/schemas/cluster-responses';
 import * as requests from '@muster/protocol/schemas/requests';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 export const clusterOperations = {
   '/v1/cluster': {
-    GET: snapshotOperation('Leader, counts, settings and problems.', cluster.clusterAnswer),
+    GET: snapshotOperation('Leader, counts, settings and problems.', cluster.clusterResponse),
     PATCH: {
       summary: 'Changes the settings that are named.',
       body: requests.policyPatch,
-      answers: { 200: cluster.policyAnswer },
+      responses: { 200: cluster.policyResponse },
       errors: ['conflict', 'store-full'],
     },
   },
   '/v1/rebalance': {
     GET: snapshotOperation(
       'The rebalance that is under way, or has failed.',
-      cluster.rebalanceStatusAnswer,
+      cluster.rebalanceStatusResponse,
     ),
     POST: {
       changesUnits: true,
       summary: 'Starts a rebalance (202).',
       body: requests.rebalanceRequest,
-      answers: { 200: cluster.rebalanceBegunAnswer, 202: cluster.rebalanceBegunAnswer },
+      responses: { 200: cluster.rebalanceBegunResponse, 202: cluster.rebalanceBegunResponse },
       errors: ['conflict', 'not-now', 'store-full'],
     },
     DELETE: {
       summary: 'Begins no more moves (202), or removes a failed rebalance.',
-      answers: { 200: cluster.rebalanceStoppedAnswer, 202: cluster.rebalanceStoppedAnswer },
+      responses: { 200: cluster.rebalanceStoppedResponse, 202: cluster.rebalanceStoppedResponse },
       errors: ['conflict', 'store-full'],
     },
   },
   '/v1/rebalance/plan': {
     GET: snapshotOperation(
       'The moves that a rebalance would make now.',
-      cluster.rebalancePlanAnswer,
+      cluster.rebalancePlanResponse,
     ),
   },
 } as const satisfies Operations;

@@ -1,5 +1,5 @@
 import type { PolicyBody, PolicyPatch } from '@muster/protocol';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderPolicy } from '../render/policy.ts';
 
@@ -7,7 +7,7 @@ import { renderPolicy } from '../render/policy.ts';
  * Changes the policy that the scheduler follows.
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
-export async function writePolicy(writer: Writer, patch: PolicyPatch): Promise<PolicyBody> {
+export async function writePolicy(writer: WriteContext, patch: PolicyPatch): Promise<PolicyBody> {
   const { units, origin } = writer;
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, Rebalance, Revision } from '@muster/core';
 import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
-import type { PlanningWriter } from '../http/context.ts';
+import type { PlanningWriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderRebalance } from '../render/policy.ts';
@@ -12,7 +12,7 @@ const busy = 'the rebalance is being changed by others, try again';
  * @throws {HttpError} 409 when a rebalance is under way, or something prevents moves now
  */
 export async function beginRebalance(
-  writer: PlanningWriter,
+  writer: PlanningWriteContext,
   { limit = null, atOnce = 1 }: RebalanceRequest,
 ): Promise<RebalanceBegunBody> {
   const { explainer, origin } = writer;
@@ -34,7 +34,7 @@ export async function beginRebalance(
 }
 
 /** Asks the leader to begin no more moves. Deletes the record of a rebalance that has failed. */
-export function stopRebalance(writer: PlanningWriter): Promise<RebalanceStoppedBody> {
+export function stopRebalance(writer: PlanningWriteContext): Promise<RebalanceStoppedBody> {
   return retryWithSnapshot<RebalanceStoppedBody>(writer, busy, async (snapshot) => {
     const { rebalance, revision } = snapshot;
     if (rebalance === null) return { revision, result: 'none' };
@@ -51,7 +51,7 @@ export function stopRebalance(writer: PlanningWriter): Promise<RebalanceStoppedB
 
 /** Returns the revision of the write, or null after a conflict. */
 async function write(
-  { units }: PlanningWriter,
+  { units }: PlanningWriteContext,
   { rebalance }: ClusterSnapshot,
   record: Omit<Rebalance, 'modRevision'> | null,
 ): Promise<Revision | null> {

@@ -13,7 +13,7 @@ import type { Assignment, ClusterSnapshot, UnitFacts } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 
 /** Returns the assignments whose file names the credential. */
-export function copiesThatName(snapshot: ClusterSnapshot, credential: string): Assignment[] {
+export function copiesUsingCredential(snapshot: ClusterSnapshot, credential: string): Assignment[] {
   return [...snapshot.assignments.values()]
     .flatMap((copies) => [...copies.values()])
     .filter((copy) =>
@@ -26,8 +26,8 @@ export function copiesThatName(snapshot: ClusterSnapshot, credential: string): A
 /**
  * Whether all health checks pass with the current value, so a failure can be blamed on a new one.
  */
-export function canJudgeValue(snapshot: ClusterSnapshot, credential: string): boolean {
-  const checked = copiesThatName(snapshot, credential).filter(
+export function canTrialNewCredential(snapshot: ClusterSnapshot, credential: string): boolean {
+  const checked = copiesUsingCredential(snapshot, credential).filter(
     ({ unit, hash, machine, desiredState }) =>
       desiredState === 'launched' &&
       snapshot.machines.has(machine) &&
@@ -41,7 +41,11 @@ export function canJudgeValue(snapshot: ClusterSnapshot, credential: string): bo
 }
 
 /** Whether a machine may fetch the value. The proxy gets its credentials without naming them. */
-export function mayFetch(snapshot: ClusterSnapshot, credential: string, machine: string): boolean {
+export function mayFetchCredential(
+  snapshot: ClusterSnapshot,
+  credential: string,
+  machine: string,
+): boolean {
   const needs = ({ routing, credentials }: UnitFacts): boolean =>
     isProxyCredential(credential)
       ? routing.proxy !== undefined
@@ -71,7 +75,7 @@ export function unitsByCredential(
 /**
  * Warns of each unset credential that a unit needs, and if its credentials are too large in total.
  */
-export function supplyWarnings(
+export function unitCredentialWarnings(
   { credentials }: ClusterSnapshot,
   unit: string,
   text: string,
@@ -88,7 +92,7 @@ export function supplyWarnings(
 }
 
 /** Warns of the units whose credentials are too large together once this one has this size. */
-export function sizeWarnings(
+export function credentialSizeWarnings(
   snapshot: ClusterSnapshot,
   credential: string,
   size: number,
@@ -96,7 +100,7 @@ export function sizeWarnings(
   const sizeOf = (name: string): number | undefined =>
     name === credential ? size : snapshot.credentials.get(name)?.size;
   const stored = [...snapshot.units.values()].map(({ name, hash }) => ({ unit: name, hash }));
-  const warnings = [...stored, ...copiesThatName(snapshot, credential)].flatMap(
+  const warnings = [...stored, ...copiesUsingCredential(snapshot, credential)].flatMap(
     ({ unit, hash }) => {
       const named = storedFacts(snapshot, unit, hash).credentials;
       if (!named.some(({ name }) => name === credential)) return [];

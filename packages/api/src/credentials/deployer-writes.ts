@@ -1,13 +1,13 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { hasPrefix } from '@muster/core/confinement';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
-import { ownsName } from '../access/deployer-rights.ts';
-import type { Budget } from '../http/exchange.ts';
+import { projectOwnsUnitName } from '../access/deployer-rights.ts';
+import type { WriteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs } from '../http/retry.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
 import { unitsByCredential } from './credential-uses.ts';
 import { setCredential } from './write-credential.ts';
-import type { NewValue } from './write-credential.ts';
+import type { SetCredentialRequest } from './write-credential.ts';
 
 const maxCredentials = 32;
 
@@ -15,20 +15,20 @@ const maxCredentials = 32;
  * Like `setCredential`, with a deployer's limit on the number. etcd cannot compare a count, so a
  * new credential is removed again if concurrent requests have exceeded it. A crash may leave it.
  */
-export async function setOwnCredential(
+export async function setCredentialAsDeployer(
   registry: UnitRegistry,
   project: string,
-  write: NewValue,
-  budget?: Budget,
+  write: SetCredentialRequest,
+  budget?: WriteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name } = write;
   const view = await registry.cluster();
   const before = view.snapshot();
-  assertOwnUsers(before, project, name);
+  assertCredentialUsedOnlyByProject(before, project, name);
   if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
   const written = await setCredential(registry, write, budget);
   if (written.result !== 'created') return written;
-  if (!isFull(await view.atLeast(written.revision, catchUpMs), project, name)) return written;
+  if (!isFull(await view.atLeast(written.revision, viewCatchUpMs), project, name)) return written;
   // Retry the removal, because another request may have changed the credential by now.
   for (
     let left = await registry.credentials.record(name);
@@ -44,9 +44,13 @@ export async function setOwnCredential(
  * Refuses if a unit outside the project names the credential. Through `EnvironmentFile=`, the
  * deployer's value could run code with that unit's rights.
  */
-export function assertOwnUsers(snapshot: ClusterSnapshot, project: string, name: string): void {
+export function assertCredentialUsedOnlyByProject(
+  snapshot: ClusterSnapshot,
+  project: string,
+  name: string,
+): void {
   const users = [...(unitsByCredential(snapshot).get(name) ?? [])];
-  const other = users.find((unit) => !ownsName(snapshot, project, unit));
+  const other = users.find((unit) => !projectOwnsUnitName(snapshot, project, unit));
   if (other === undefined) return;
   const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
   throw new HttpError(403, 'forbidden', message);

@@ -6,7 +6,7 @@ export const credentialOperations = {
   '/v1/credentials': {
     GET: snapshotOperation(
       'The credentials that are set, without their values.',
-      schemas.credentialsListAnswer,
+      schemas.credentialsListResponse,
     ),
   },
   '/v1/credentials/{credential}': {
@@ -14,21 +14,21 @@ export const credentialOperations = {
       roles: ['worker', 'server'],
       isForMachines: true,
       summary: 'The value, for a machine with a unit that names it. Admins do not get it.',
-      answers: { 200: schemas.credentialValueAnswer },
+      responses: { 200: schemas.credentialValueResponse },
       errors: ['conflict', 'not-found'],
     },
     PUT: {
       deployers: 'credential',
       summary: 'Stores a value. If it is new, the leader restarts the units that name it.',
       body: schemas.credentialRequest,
-      answers: { 200: schemas.credentialWrittenAnswer },
+      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
     },
     DELETE: {
       changesUnits: true,
       deployers: 'credential',
       summary: 'Removes a credential that no unit names.',
-      answers: { 200: schemas.credentialWrittenAnswer },
+      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'in-use', 'not-found'],
     },
   },
@@ -37,8 +37,8 @@ export const credentialOperations = {
       changesUnits: true,
       deployers: 'credential',
       summary: 'Exchanges the value and the previous one, and restarts the units that name it.',
-      body: schemas.undoRequest,
-      answers: { 200: schemas.credentialWrittenAnswer },
+      body: schemas.undoCredentialRequest,
+      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'store-full'],
     },
   },
@@ -46,14 +46,14 @@ export const credentialOperations = {
     DELETE: {
       deployers: 'credential',
       summary: 'Removes the previous value, so that it cannot come back.',
-      answers: { 200: schemas.credentialWrittenAnswer },
+      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'store-full'],
     },
   },
   '/v1/credentials/{credential}/restarts': {
     GET: snapshotOperation(
       'How far the restarts for the latest value are.',
-      schemas.restartsAnswer,
+      schemas.credentialRestartsResponse,
       ['not-found'],
     ),
   },

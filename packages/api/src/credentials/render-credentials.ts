@@ -23,8 +23,8 @@ import type {
 } from '@muster/core';
 import { findProxy, isProxyCredential } from '@muster/core/routes';
 import type { CredentialListBody, RestartsBody } from '@muster/protocol';
-import { doesAnswer } from '../render/current-state.ts';
-import { copiesThatName, unitsByCredential } from './credential-uses.ts';
+import { isStateForAssignment } from '../render/current-state.ts';
+import { copiesUsingCredential, unitsByCredential } from './credential-uses.ts';
 
 type Progress = Pick<RestartsBody['copies'][number], 'state' | 'reason'>;
 
@@ -45,13 +45,13 @@ export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody
   return { revision: snapshot.revision, credentials };
 }
 
-export function renderRestarts(
+export function renderCredentialRestarts(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   credential: Credential,
 ): RestartsBody {
   const { name } = credential;
-  const holders = copiesThatName(snapshot, name)
+  const holders = copiesUsingCredential(snapshot, name)
     .filter(isHolder)
     .sort((a, b) => ((a.unit === b.unit ? a.machine < b.machine : a.unit < b.unit) ? -1 : 1));
   const isDue = ({ unit, hash, credentialRevision = 0 }: Assignment): boolean => {
@@ -89,7 +89,7 @@ export function renderRestarts(
 function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: string): Progress {
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const problem = state?.problem ?? null;
-  if (!doesAnswer(state, copy)) return { state: 'restarting', reason: problem };
+  if (!isStateForAssignment(state, copy)) return { state: 'restarting', reason: problem };
   // A copy that waits for another, unset credential is skipped: this one is not at fault.
   const details = state.problemDetails;
   if (details?.code === 'credential-not-set')

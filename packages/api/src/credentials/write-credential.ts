@@ -2,16 +2,20 @@ import { ConflictError, NotFoundError } from '@muster/core';
 import type { Credential, CredentialWrite, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import type { Budget } from '../http/exchange.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import type { WriteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict } from '../http/retry.ts';
-import { canJudgeValue, sizeWarnings, unitsByCredential } from './credential-uses.ts';
-import { contentToStore } from './proxy-values.ts';
+import {
+  canTrialNewCredential,
+  credentialSizeWarnings,
+  unitsByCredential,
+} from './credential-uses.ts';
+import { normalizeCredentialValue } from './proxy-values.ts';
 
 const maxNamedUnits = 10;
 
-export interface NewValue extends Pick<
+export interface SetCredentialRequest extends Pick<
   CredentialWrite,
   'name' | 'value' | 'certificate' | 'origin' | 'restartsUnits'
 > {
@@ -24,15 +28,15 @@ export interface NewValue extends Pick<
  */
 export async function setCredential(
   registry: UnitRegistry,
-  write: NewValue,
-  budget?: Budget,
+  write: SetCredentialRequest,
+  budget?: WriteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name, value, keepsPrevious, restartsUnits } = write;
   const snapshot = (await registry.cluster()).snapshot();
-  assertHeeded(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
-  const warnings = sizeWarnings(snapshot, name, value.length);
+  assertFeatureSupported(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
+  const warnings = credentialSizeWarnings(snapshot, name, value.length);
   const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
-  const mayBeTried = restartsUnits && canJudgeValue(snapshot, name);
+  const mayBeTried = restartsUnits && canTrialNewCredential(snapshot, name);
   const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
@@ -61,11 +65,15 @@ export async function setCredential(
  */
 export async function undoCredential(
   registry: UnitRegistry,
-  { name, origin, isForced }: Pick<NewValue, 'name' | 'origin'> & { readonly isForced: boolean },
-  budget?: Budget,
+  {
+    name,
+    origin,
+    isForced,
+  }: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
+  budget?: WriteBudget,
 ): Promise<CredentialWrittenBody> {
   const stored = await registry.credentials.read(name);
-  if (stored === null) throw notSet(name);
+  if (stored === null) throw credentialNotSetError(name);
   const { credential: previous } = stored;
   if (previous.rollback !== undefined && !isForced)
     return { revision: previous.modRevision, name, result: 'unchanged' };
@@ -76,12 +84,12 @@ export async function undoCredential(
   const snapshot = (await registry.cluster()).snapshot();
   spend(budget, value.length);
   const written = await registry.credentials.set({
-    ...contentToStore(name, value, origin.at ?? 0),
+    ...normalizeCredentialValue(name, value, origin.at ?? 0),
     name,
     origin,
     restartsUnits: true,
     former: stored.value,
-    isOnTrial: previous.rollback !== undefined && canJudgeValue(snapshot, name),
+    isOnTrial: previous.rollback !== undefined && canTrialNewCredential(snapshot, name),
     previous,
   });
   if (written === null) throw busy(name);
@@ -89,12 +97,12 @@ export async function undoCredential(
 }
 
 /** Removes the value that is kept for an undo. No unit is restarted. */
-export async function discardPrevious(
+export async function discardPreviousCredential(
   registry: UnitRegistry,
   name: string,
 ): Promise<CredentialWrittenBody> {
   const stored = await registry.credentials.read(name);
-  if (stored === null) throw notSet(name);
+  if (stored === null) throw credentialNotSetError(name);
   const revision = await confirmValue(registry, stored, false);
   if (revision === null) throw busy(name);
   return { revision, name, result: stored.credential.formerSlot ? 'removed' : 'unchanged' };
@@ -115,7 +123,7 @@ async function confirmValue(
 }
 
 /** Charges a value to the budget at its size in base64, which is how it is stored in etcd. */
-function spend(budget: Budget | undefined, bytes: number): void {
+function spend(budget: WriteBudget | undefined, bytes: number): void {
   budget?.spend('etcd', Math.ceil(bytes / 3) * 4);
 }
 
@@ -125,7 +133,7 @@ export async function removeCredential(
   name: string,
 ): Promise<CredentialWrittenBody> {
   const stored = await registry.credentials.record(name);
-  if (stored === null) throw notSet(name);
+  if (stored === null) throw credentialNotSetError(name);
   const units = [
     ...(unitsByCredential((await registry.cluster()).snapshot()).get(name) ?? []),
   ].sort();
@@ -143,7 +151,7 @@ export async function removeCredential(
   return { revision, name, result: 'removed' };
 }
 
-export function notSet(name: string): NotFoundError {
+export function credentialNotSetError(name: string): NotFoundError {
   return new NotFoundError(`the credential ${name} is not set; see "musterctl credential list"`);
 }
 

@@ -1,6 +1,6 @@
 import type { Brake, Loss, RecordChange } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
-import { eventsOf } from './derive-events.ts';
+import { deriveEvents } from './derive-events.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;
@@ -20,7 +20,7 @@ const ofLoss = (before: Loss | null, after: Loss | null): RecordChange => {
 };
 
 function eventOf(change: RecordChange): EventBody | null {
-  return eventsOf({ revision: 9, changes: [change] })[0] ?? null;
+  return deriveEvents({ revision: 9, changes: [change] })[0] ?? null;
 }
 
 function summarize(change: RecordChange): string | null {

@@ -1,4 +1,4 @@
-import { shortId, transition } from '@muster/protocol';
+import { shortMachineId, recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
@@ -12,7 +12,7 @@ export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null
   const { before, after } = change;
   if (after === null || (!after.isOn && before?.isOn !== true)) return null;
   const { isOn, machines, reason, at } = after;
-  const held = machines.map(shortId).join(', ');
+  const held = machines.map(shortMachineId).join(', ');
   const text = isOn
     ? `the brake is on, ${reason}: units of ${held} stay where they are`
     : `the brake is off, ${reason}: units of absent machines are placed elsewhere`;
@@ -22,7 +22,7 @@ export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null
     time: at,
     reason,
     text,
-    details: transition(change, (brake) => ({ isOn: brake.isOn, machines: brake.machines })),
+    details: recordTransition(change, (brake) => ({ isOn: brake.isOn, machines: brake.machines })),
   };
 }
 
@@ -30,7 +30,7 @@ export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null
  * Returns null when the record was removed, because the machine is back or has no assignments any
  * more. Also null when the machine wrote the record at its shutdown, which has an event of its own.
  */
-export function lossEvent(change: RecordChangeOf<'loss'>): EventContent | null {
+export function machineLossEvent(change: RecordChangeOf<'loss'>): EventContent | null {
   const { machine, before, after } = change;
   if (after === null || (after.hasShutDown === true && !after.isForgotten)) return null;
   const { by, at: time = null } = after.origin;
@@ -42,7 +42,7 @@ export function lossEvent(change: RecordChangeOf<'loss'>): EventContent | null {
     time,
     machine,
     by,
-    text: `machine ${shortId(machine)} ${what}, by ${by}: its units are placed elsewhere`,
-    details: transition(change, ({ isForgotten }) => ({ isForgotten })),
+    text: `machine ${shortMachineId(machine)} ${what}, by ${by}: its units are placed elsewhere`,
+    details: recordTransition(change, ({ isForgotten }) => ({ isForgotten })),
   };
 }

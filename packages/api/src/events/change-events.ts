@@ -1,11 +1,11 @@
 import { changeFailurePhrase, rollbackPhrase } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
-import { shortId } from '@muster/protocol';
+import { shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns an event if a failure was added or cleared, or more copies were rolled back. */
-export function changeEvent({
+export function rollingChangeEvent({
   name,
   before,
   after,
@@ -24,7 +24,7 @@ export function changeEvent({
     const known = then.find(({ id }) => id === failure.id);
     const back = rollbackPhrase(failure.rolledBack.slice(known?.rolledBack.length ?? 0));
     if (known === undefined) {
-      const why = changeFailurePhrase({ ...failure, machine: shortId(failure.machine) });
+      const why = changeFailurePhrase({ ...failure, machine: shortMachineId(failure.machine) });
       return event(
         'change-failed',
         failure,

@@ -5,13 +5,13 @@ import type { Revision } from '@muster/core';
  * revision. With an index, it has seen the events of this revision only up to that index. The text
  * form is `REVISION` or `REVISION.INDEX`.
  */
-export interface Cursor {
+export interface EventCursor {
   readonly revision: Revision;
   readonly index: number | null;
 }
 
 /** Returns null if the text is not a valid cursor. */
-export function parseCursor(text: string): Cursor | null {
+export function parseEventCursor(text: string): EventCursor | null {
   const parts = /^(\d{1,16})(?:\.(\d{1,9}))?$/.exec(text);
   if (parts?.[1] === undefined) return null;
   const revision = Number(parts[1]);
@@ -20,6 +20,6 @@ export function parseCursor(text: string): Cursor | null {
   return revision === 0 && index !== null ? null : { revision, index };
 }
 
-export function formatCursor({ revision, index }: Cursor): string {
+export function formatEventCursor({ revision, index }: EventCursor): string {
   return index === null ? String(revision) : `${revision}.${index}`;
 }

@@ -13,7 +13,7 @@ import type {
 } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
-import { eventsOf } from './derive-events.ts';
+import { deriveEvents } from './derive-events.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;
@@ -102,7 +102,7 @@ const audit = (...entries: AuditEntry[]): RecordChange => ({ index: 1, type: 'au
 
 /** Returns the only event of a transaction without its position; null: there is none. */
 function eventOf(...changes: RecordChange[]): object | null {
-  const [event, ...more] = eventsOf({ revision: 9, changes });
+  const [event, ...more] = deriveEvents({ revision: 9, changes });
   if (more.length > 0) throw new Error(`more than one event: ${JSON.stringify(more)}`);
   if (event === undefined) return null;
   const { id, revision, index, ...content } = event;
@@ -383,7 +383,7 @@ describe('states', () => {
   });
 
   test('a state that ended with its machine says so', () => {
-    const [first, second] = eventsOf({
+    const [first, second] = deriveEvents({
       revision: 9,
       changes: [ofState(state(), null), { ...ofMachine(machine(), null), index: 1 }],
     });
@@ -510,7 +510,7 @@ test('the id of an event does not depend on other events of the transaction', ()
     { ...ofState(null, state()), index: 7 },
     { ...audit(), index: 8 },
   ];
-  expect(eventsOf({ revision: 12, changes }).map(({ id, type }) => [id, type])).toEqual([
+  expect(deriveEvents({ revision: 12, changes }).map(({ id, type }) => [id, type])).toEqual([
     ['12.4', 'unit-destroyed'],
     ['12.7', 'unit-state'],
   ]);

@@ -1,25 +1,30 @@
 import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from '@muster/protocol';
-import { brakeEvent, lossEvent } from './brake-events.ts';
-import { changeEvent } from './change-events.ts';
-import { credentialEvent, homeEvent } from './discovery-events.ts';
+import { brakeEvent, machineLossEvent } from './brake-events.ts';
+import { rollingChangeEvent } from './change-events.ts';
+import { credentialEvent, stickyHomeEvent } from './discovery-events.ts';
 import { emptyEventFields } from './event-parts.ts';
-import { certificateEvent, leaderEvent, machineEvent, settingsEvent } from './machine-events.ts';
+import {
+  certificateEvent,
+  leaderEvent,
+  machineEvent,
+  machineMetadataEvent,
+} from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent, restoreEvent } from './policy-events.ts';
-import { projectEvent, revisionEvent } from './project-events.ts';
+import { projectEvent, projectRevisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
-import { assignmentEvent, runEvent, stateEvent, unitEvent } from './unit-events.ts';
-import type { Transaction } from './unit-events.ts';
-import { updatesEvent } from './update-events.ts';
+import { assignmentEvent, runEvent, unitStateEvent, unitEvent } from './unit-events.ts';
+import type { TransactionContext } from './unit-events.ts';
+import { updateGroupEvent } from './update-events.ts';
 
 /**
  * Derives the events of one etcd transaction, in its order. Each changed key has at most one event,
  * whose id contains the key's position in the transaction. So an id does not depend on which other
  * events this version of musterd knows.
  */
-export function eventsOf({ revision, changes }: ChangeBatch): readonly EventBody[] {
-  const transaction: Transaction = {
+export function deriveEvents({ revision, changes }: ChangeBatch): readonly EventBody[] {
+  const transaction: TransactionContext = {
     audit: changes.flatMap((change) => (change.type === 'audit' ? change.entries : [])),
     goneMachines: new Set(
       changes.flatMap((change) =>
@@ -34,18 +39,18 @@ export function eventsOf({ revision, changes }: ChangeBatch): readonly EventBody
   });
 }
 
-function contentOf(change: RecordChange, transaction: Transaction): EventContent | null {
+function contentOf(change: RecordChange, transaction: TransactionContext): EventContent | null {
   switch (change.type) {
     case 'unit':
       return unitEvent(change, transaction);
     case 'assignment':
       return assignmentEvent(change, transaction);
     case 'state':
-      return stateEvent(change, transaction);
+      return unitStateEvent(change, transaction);
     case 'machine':
       return machineEvent(change);
     case 'settings':
-      return settingsEvent(change);
+      return machineMetadataEvent(change);
     case 'holder':
       return certificateEvent(change);
     case 'leader':
@@ -59,21 +64,21 @@ function contentOf(change: RecordChange, transaction: Transaction): EventContent
     case 'restore':
       return restoreEvent(change);
     case 'loss':
-      return lossEvent(change);
+      return machineLossEvent(change);
     case 'maintenance':
       return maintenanceEvent(change);
     case 'project':
       return projectEvent(change);
     case 'revision':
-      return revisionEvent(change);
+      return projectRevisionEvent(change);
     case 'updates':
-      return updatesEvent(change);
+      return updateGroupEvent(change);
     case 'credential':
       return credentialEvent(change);
     case 'home':
-      return homeEvent(change);
+      return stickyHomeEvent(change);
     case 'change':
-      return changeEvent(change);
+      return rollingChangeEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       return {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shortId, transition } from '@muster/protocol';
+import { shortMachineId, recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
@@ -27,7 +27,7 @@ export function credentialEvent({
 }
 
 /** Returns an event if the machine that has a sticky unit's data has changed. */
-export function homeEvent(change: RecordChangeOf<'home'>): EventContent | null {
+export function stickyHomeEvent(change: RecordChangeOf<'home'>): EventContent | null {
   const { unit, before, after } = change;
   const home = after ?? before;
   if (home === null || before?.machine === after?.machine) return null;
@@ -38,7 +38,7 @@ export function homeEvent(change: RecordChangeOf<'home'>): EventContent | null {
     machine: home.machine,
     by: after?.origin?.by ?? null,
     reason: null,
-    text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortId(home.machine)}`,
-    details: transition(change, ({ machine }) => ({ machine })),
+    text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortMachineId(home.machine)}`,
+    details: recordTransition(change, ({ machine }) => ({ machine })),
   };
 }

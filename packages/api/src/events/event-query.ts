@@ -4,12 +4,12 @@ import type { EventBody, EventType } from '@muster/protocol';
 import { eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { readMachineId } from '../v1/read-request.ts';
-import { parseCursor } from './cursor.ts';
-import type { Cursor } from './cursor.ts';
+import { parseEventCursor } from './cursor.ts';
+import type { EventCursor } from './cursor.ts';
 
 export interface EventsRequest {
   /** Where the stream begins. `oldest` means all stored events, and `now` only new ones. */
-  readonly after: Cursor | 'oldest' | 'now';
+  readonly after: EventCursor | 'oldest' | 'now';
   readonly follow: boolean;
   readonly isWanted: (event: EventBody) => boolean;
 }
@@ -51,7 +51,7 @@ function readAfter(
   const name = lastEventId === undefined ? 'after' : 'Last-Event-ID';
   const text = lastEventId ?? after;
   if (text === null) return follow ? 'now' : 'oldest';
-  const cursor = parseCursor(text);
+  const cursor = parseEventCursor(text);
   if (cursor === null) {
     throw new InvalidInputError(`${name} must be REVISION or REVISION.INDEX, not ${quoted(text)}`);
   }

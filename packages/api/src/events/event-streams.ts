@@ -4,12 +4,12 @@ import { HistoryCompactedError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, History, HistoryQuery } from '@muster/core';
 import { formatSse, sseComment, sseRetry } from '@muster/protocol';
 import type { EventBody, EventsEnd, EventsError } from '@muster/protocol';
-import { endWithClient, startStream } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import { endStreamOnClientClose, startStream } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { formatCursor } from './cursor.ts';
-import type { Cursor } from './cursor.ts';
-import { eventsOf } from './derive-events.ts';
+import { formatEventCursor } from './cursor.ts';
+import type { EventCursor } from './cursor.ts';
+import { deriveEvents } from './derive-events.ts';
 import { readEventsRequest } from './event-query.ts';
 import type { EventsRequest } from './event-query.ts';
 
@@ -33,7 +33,7 @@ export class EventStreams {
   }
 
   /** Answers `GET /v1/events`. */
-  async serve(exchange: Exchange): Promise<void> {
+  async serve(exchange: HttpExchange): Promise<void> {
     const { req, res, query } = exchange;
     const lastEventId = req.headers['last-event-id'];
     const request = readEventsRequest(
@@ -46,13 +46,13 @@ export class EventStreams {
     });
   }
 
-  async #stream(exchange: Exchange, { after, follow, isWanted }: EventsRequest): Promise<void> {
+  async #stream(exchange: HttpExchange, { after, follow, isWanted }: EventsRequest): Promise<void> {
     const { history, clock } = this.#options;
     const { req, res, signal } = exchange;
     const reader = await history.open({ after: revisionBefore(after), follow, signal });
     const position = typeof after === 'string' ? { revision: reader.after, index: null } : after;
     const out = new EventOutput(begin(req, res), { clock, signal, isWanted, position });
-    if (follow) endWithClient(req, res);
+    if (follow) endStreamOnClientClose(req, res);
     try {
       await out.begin();
       for await (const batch of reader.batches) await out.batch(batch);
@@ -94,7 +94,7 @@ interface EventOutputOptions extends Pick<EventsRequest, 'isWanted'> {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** The position up to which the client has already received events. */
-  readonly position: Cursor;
+  readonly position: EventCursor;
 }
 
 /**
@@ -104,8 +104,8 @@ class EventOutput {
   readonly #res: ServerResponse;
   readonly #options: EventOutputOptions;
   readonly #closed = new AbortController();
-  readonly #start: Cursor;
-  #position: Cursor;
+  readonly #start: EventCursor;
+  #position: EventCursor;
   #sentId = '';
   #isBlocked = false;
 
@@ -124,7 +124,7 @@ class EventOutput {
 
   async batch(batch: ChangeBatch): Promise<void> {
     const { isWanted } = this.#options;
-    const events = eventsOf(batch).filter((event) => !this.#isSeen(event) && isWanted(event));
+    const events = deriveEvents(batch).filter((event) => !this.#isSeen(event) && isWanted(event));
     const last = events.at(-1);
     if (last !== undefined) {
       const lines = events.map((event) =>
@@ -139,7 +139,7 @@ class EventOutput {
   async end(): Promise<void> {
     const { revision } = this.#position;
     const data: EventsEnd = { revision };
-    const id = formatCursor(this.#position);
+    const id = formatEventCursor(this.#position);
     await this.#write(formatSse({ id, event: 'end', data: JSON.stringify(data) }));
   }
 
@@ -161,7 +161,7 @@ class EventOutput {
 
   /** Moves the client's position forward even if no event has matched its filters. */
   #positionLine(): string {
-    const id = formatCursor(this.#position);
+    const id = formatEventCursor(this.#position);
     if (id === this.#sentId) return sseComment;
     this.#sentId = id;
     return formatSse({ id });

@@ -1,6 +1,6 @@
 import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine } from '@muster/core';
-import { shortId, transition } from '@muster/protocol';
+import { shortMachineId, recordTransition } from '@muster/protocol';
 import type { EventContent, MachineFacts } from '@muster/protocol';
 import { rolePhrase } from '@muster/trust';
 import { emptyEventFields } from './event-parts.ts';
@@ -9,7 +9,7 @@ import type { RecordChangeOf } from './event-parts.ts';
 /** Returns null when the machine has only registered again, without a change that events report. */
 export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | null {
   const { machine, before, after } = change;
-  const details = transition(change, machineFacts);
+  const details = recordTransition(change, machineFacts);
   const common = { unit: null, machine, by: null, reason: null, details };
   if (after === null) {
     const reason = leftReason(before);
@@ -55,9 +55,9 @@ function machineFacts(machine: Machine): MachineFacts {
 }
 
 function describeMachine(id: string, machine: Machine | null): string {
-  if (machine === null) return shortId(id);
+  if (machine === null) return shortMachineId(id);
   const { hostname, address } = machine;
-  return `${shortId(id)} (${address === null ? hostname : `${hostname}, ${address}`})`;
+  return `${shortMachineId(id)} (${address === null ? hostname : `${hostname}, ${address}`})`;
 }
 
 function changedFacts(before: Machine, after: Machine): string[] {
@@ -97,7 +97,7 @@ function describeAllocatable({ capacity }: Machine): string | null {
 type Metadata = Readonly<Record<string, string | null>>;
 
 /** Returns null when the metadata is still the same. */
-export function settingsEvent(change: RecordChangeOf<'settings'>): EventContent | null {
+export function machineMetadataEvent(change: RecordChangeOf<'settings'>): EventContent | null {
   const { machine, before, after } = change;
   const phrases = metadataPhrases(before?.metadata ?? {}, after?.metadata ?? {});
   if (phrases.length === 0) return null;
@@ -109,8 +109,8 @@ export function settingsEvent(change: RecordChangeOf<'settings'>): EventContent 
     time,
     machine,
     by,
-    text: `metadata of machine ${shortId(machine)}: ${phrases.join(', ')}${whose}`,
-    details: transition(change, ({ metadata }) => metadata),
+    text: `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`,
+    details: recordTransition(change, ({ metadata }) => metadata),
   };
 }
 
@@ -144,7 +144,7 @@ export function leaderEvent({ before, after }: RecordChangeOf<'leader'>): EventC
     type: isElected ? 'leader-elected' : 'leader-lost',
     time: isElected ? (leader.at ?? null) : null,
     machine,
-    text: `machine ${shortId(machine)} ${isElected ? 'leads' : 'no longer leads'}`,
+    text: `machine ${shortMachineId(machine)} ${isElected ? 'leads' : 'no longer leads'}`,
     details: { apiUrl },
   };
 }

@@ -1,4 +1,4 @@
-import { shortId, transition } from '@muster/protocol';
+import { shortMachineId, recordTransition } from '@muster/protocol';
 import type { EventContent, MaintenanceEventType } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
@@ -15,7 +15,7 @@ export function maintenanceEvent(change: Change): EventContent | null {
     ...content,
     unit: null,
     machine: change.machine,
-    details: transition(change, ({ cordon, task }) => ({
+    details: recordTransition(change, ({ cordon, task }) => ({
       ...(cordon === undefined ? {} : { cordon }),
       ...(task === undefined ? {} : { task }),
     })),
@@ -23,7 +23,7 @@ export function maintenanceEvent(change: Change): EventContent | null {
 }
 
 function contentOf({ machine, before, after }: Change): Content | null {
-  const name = `machine ${shortId(machine)}`;
+  const name = `machine ${shortMachineId(machine)}`;
   const nobody = { time: null, by: null, reason: null };
   const { cordon, task } = after ?? {};
   if (task !== undefined && task.state !== before?.task?.state) {
@@ -47,7 +47,7 @@ function contentOf({ machine, before, after }: Change): Content | null {
 
 /** Describes the steps of a reboot, except its drain, which `contentOf` covers. */
 function rebootContent({ machine, before, after }: Change): Content | null {
-  const name = `machine ${shortId(machine)}`;
+  const name = `machine ${shortMachineId(machine)}`;
   const nobody = { time: null, by: null, reason: null };
   const [last, task] = [before?.task, after?.task].map((each) =>
     each?.type === 'reboot' ? each : undefined,

@@ -1,4 +1,4 @@
-import { eventAnswer, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
+import { eventResponse, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import type { Operations } from '../v1/openapi.ts';
 
 export const eventOperations = {
@@ -8,7 +8,7 @@ export const eventOperations = {
       summary: 'What happened and what happens, as server-sent events.',
       query: eventsQuery,
       headers: eventsHeaders,
-      answers: { 200: eventAnswer },
+      responses: { 200: eventResponse },
       contentType: 'text/event-stream; charset=utf-8',
       errors: ['compacted', 'too-many-streams'],
     },

@@ -1,5 +1,5 @@
 import type { Policy } from '@muster/core';
-import { transition } from '@muster/protocol';
+import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
@@ -18,7 +18,7 @@ export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | nu
     time,
     by,
     text: `${changes.join(', ')}${by === null ? '' : `, by ${by}`}`,
-    details: transition(change, ({ placement, rebalance }) => ({
+    details: recordTransition(change, ({ placement, rebalance }) => ({
       placement,
       ...(rebalance === undefined ? {} : { rebalance }),
     })),
@@ -34,7 +34,7 @@ function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
 export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | null {
   const { before, after } = change;
   if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;
-  const details = transition(change, ({ id, hold }) => ({ id, hold }));
+  const details = recordTransition(change, ({ id, hold }) => ({ id, hold }));
   const common = { unit: null, machine: null, reason: null, details };
   if (after.hold === 'over') {
     const text = 'the hold after the restore is over: units are placed again';

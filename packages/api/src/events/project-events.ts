@@ -4,7 +4,7 @@ import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns the event for a new revision of a project, and null for the removal of an old one. */
-export function revisionEvent({ after }: RecordChangeOf<'revision'>): EventContent | null {
+export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): EventContent | null {
   if (after === null) return null;
   const { project, number, restores, subject: reason = null, units } = after;
   const { by, commit, at: time = null } = after.origin;

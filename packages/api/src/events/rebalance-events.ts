@@ -1,5 +1,5 @@
 import type { Rebalance } from '@muster/core';
-import { transition } from '@muster/protocol';
+import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
@@ -16,7 +16,7 @@ export function rebalanceEvent(change: Change): EventContent | null {
     ...content,
     unit: null,
     machine: null,
-    details: transition(change, ({ limit, atOnce, moved }) => ({ limit, atOnce, moved })),
+    details: recordTransition(change, ({ limit, atOnce, moved }) => ({ limit, atOnce, moved })),
   };
 }
 

@@ -7,12 +7,12 @@ import {
   printable,
 } from '@muster/core';
 import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
-import { shortHash, shortId, transition } from '@muster/protocol';
+import { shortHash, shortMachineId, recordTransition } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** The other changes of an etcd transaction that are needed to explain a single change. */
-export interface Transaction {
+export interface TransactionContext {
   readonly audit: readonly AuditEntry[];
   /** Machines whose presence record was deleted. */
   readonly goneMachines: ReadonlySet<string>;
@@ -21,10 +21,10 @@ export interface Transaction {
 /** Returns null when nothing has changed that a user can request. */
 export function unitEvent(
   change: RecordChangeOf<'unit'>,
-  { audit }: Transaction,
+  { audit }: TransactionContext,
 ): EventContent | null {
   const { unit, before, after } = change;
-  const details = transition(change, unitFacts);
+  const details = recordTransition(change, unitFacts);
   const common = { unit, machine: null, reason: null, details };
   if (after === null) {
     const entry = audit.find((each) => each.type === 'destroyed' && each.unit === unit);
@@ -75,7 +75,7 @@ function requestPhrases(before: Unit, after: Unit, machines: readonly MachineReq
       ? []
       : [`to be ${after.desiredState} (was ${before.desiredState})`]),
     ...(counted === null ? [] : [`${counted} asked for`]),
-    ...machines.map(({ machine, what }) => `${what} asked for on ${shortId(machine)}`),
+    ...machines.map(({ machine, what }) => `${what} asked for on ${shortMachineId(machine)}`),
   ];
 }
 
@@ -102,12 +102,12 @@ function contentPhrase(before: { hash: string }, after: { hash: string }): strin
 /** Returns null when only fields have changed that events do not report. */
 export function assignmentEvent(
   change: RecordChangeOf<'assignment'>,
-  { audit }: Transaction,
+  { audit }: TransactionContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
-  const details = transition(change, assignmentFacts);
+  const details = recordTransition(change, assignmentFacts);
   const common = { unit, machine, by: null, details };
-  const place = shortId(machine);
+  const place = shortMachineId(machine);
   if (after === null) {
     const entry = audit.find((each) => {
       return each.type === 'withdrawn' && each.unit === unit && each.machine === machine;
@@ -163,14 +163,14 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
 }
 
 /** Returns null if neither systemd's state nor the result of the health check has changed. */
-export function stateEvent(
+export function unitStateEvent(
   change: RecordChangeOf<'state'>,
-  { goneMachines }: Transaction,
+  { goneMachines }: TransactionContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
-  const details = transition(change, stateFacts);
+  const details = recordTransition(change, stateFacts);
   const common = { type: 'unit-state' as const, unit, machine, by: null, details };
-  const place = `${unit} on ${shortId(machine)}`;
+  const place = `${unit} on ${shortMachineId(machine)}`;
   if (after === null) {
     const was = before === null ? '' : ` (was ${before.activeState})`;
     const reason = goneMachines.has(machine) ? 'the machine is gone' : null;

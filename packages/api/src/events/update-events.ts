@@ -1,13 +1,13 @@
 import { formatTimeSpan } from '@muster/core';
-import { transition } from '@muster/protocol';
+import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */
-export function updatesEvent(change: RecordChangeOf<'updates'>): EventContent | null {
+export function updateGroupEvent(change: RecordChangeOf<'updates'>): EventContent | null {
   const { group, before, after } = change;
-  const details = transition(
+  const details = recordTransition(
     change,
     ({ name, slots, zone = null, window = null, settleMs, paused }) => {
       return { name, slots, zone, window, settleMs, isPaused: paused !== undefined };

@@ -10,27 +10,30 @@ import {
   placeOf,
   readSources,
 } from '@muster/core/files';
-import { assertOptionsHeeded } from '../http/assert-heeded.ts';
+import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoUnitProblems, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
-import { assertOutsiders } from '../limits/trespass.ts';
+import { assertNoConfinementViolations } from '../limits/violations.ts';
 
 /** The normalised unit file that a unit is about to get. */
-export interface NewText {
+export interface NewUnitFile {
   readonly name: string;
   readonly hash: string;
   readonly file: string;
 }
 
-export function textsOf(writes: readonly UnitWrite[]): NewText[] {
+export function unitFilesOfWrites(writes: readonly UnitWrite[]): NewUnitFile[] {
   return writes.flatMap(({ name, set }) => (set === null ? [] : { name, ...set }));
 }
 
 /**
  * Like `checkUnitFile`, but for a file without `[X-Files]` problems of its sources are only
- * warnings, since an older version may have stored it. `assertSourcesBound` refuses new ones.
+ * warnings, since an older version may have stored it. `assertSourcesHaveTrees` refuses new ones.
  */
-export function checkText(file: UnitFile, name: string): ReturnType<typeof checkUnitFile> {
+export function checkUnitFileLeniently(
+  file: UnitFile,
+  name: string,
+): ReturnType<typeof checkUnitFile> {
   const check = checkUnitFile(file, name);
   if (check.problems.length === 0) return check;
   if (file.options.some(({ section }) => section === filesSection)) return check;
@@ -44,14 +47,20 @@ export function checkText(file: UnitFile, name: string): ReturnType<typeof check
  * so a dry run checks this too. A file that is already stored is always accepted.
  * @throws {UnitsRefusedError}
  */
-export function assertSourcesBound({ files }: ClusterSnapshot, texts: readonly NewText[]): void {
+export function assertSourcesHaveTrees(
+  { files }: ClusterSnapshot,
+  texts: readonly NewUnitFile[],
+): void {
   assertNoUnitProblems(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
 }
 
-/** Like `assertSourcesBound`. It reads the cluster only if a text has a problem. */
-export async function checkSources(units: UnitRegistry, texts: readonly NewText[]): Promise<void> {
+/** Like `assertSourcesHaveTrees`. It reads the cluster only if a text has a problem. */
+export async function checkSourcesHaveTrees(
+  units: UnitRegistry,
+  texts: readonly NewUnitFile[],
+): Promise<void> {
   if (unboundProblems(texts).length === 0) return;
-  assertSourcesBound((await units.cluster()).snapshot(), texts);
+  assertSourcesHaveTrees((await units.cluster()).snapshot(), texts);
 }
 
 /**
@@ -59,7 +68,7 @@ export async function checkSources(units: UnitRegistry, texts: readonly NewText[
  * unit or a revision a new file. It does nothing for files without trees.
  * @throws {UnitsRefusedError} with the code `tree-missing`
  */
-export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]): Promise<void> {
+export async function pinTrees(units: UnitRegistry, texts: readonly NewUnitFile[]): Promise<void> {
   const naming = texts.filter(({ file }) => mayHaveTrees(file));
   if (naming.length === 0) return;
   const missing = await units.trees.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
@@ -79,19 +88,19 @@ export async function holdTrees(units: UnitRegistry, texts: readonly NewText[]):
 /**
  * Makes a write fail if its file, stored by `pinTrees`, has been collected with its trees since.
  */
-export function whileHeld(write: UnitWrite): UnitWrite {
+export function requirePinnedTrees(write: UnitWrite): UnitWrite {
   return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }
 
 /** Runs all checks for one write with a new unit file, and pins its trees. Write right after. */
-export async function admitText(units: UnitRegistry, write: UnitWrite): Promise<void> {
-  await assertOutsiders(units, [write]);
-  await checkSources(units, textsOf([write]));
-  await assertOptionsHeeded(units, [write]);
-  await holdTrees(units, textsOf([write]));
+export async function admitNewUnitFile(units: UnitRegistry, write: UnitWrite): Promise<void> {
+  await assertNoConfinementViolations(units, [write]);
+  await checkSourcesHaveTrees(units, unitFilesOfWrites([write]));
+  await assertOptionsSupported(units, [write]);
+  await pinTrees(units, unitFilesOfWrites([write]));
 }
 
-function unboundProblems(texts: readonly NewText[]): UnitProblem[] {
+function unboundProblems(texts: readonly NewUnitFile[]): UnitProblem[] {
   const reasons = new Map<string, string | null>();
   return texts.flatMap(({ name, hash, file }) => {
     if (!reasons.has(hash)) reasons.set(hash, whyUnbound(name, file));

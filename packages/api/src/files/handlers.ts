@@ -3,29 +3,34 @@ import { NotFoundError } from '@muster/core';
 import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
-import { noteForAudit } from '../http/audit.ts';
+import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { Transfer } from '../http/transfer.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { BinaryTransfer } from '../http/transfer.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
-import { askInTurn } from './ask-in-turn.ts';
-import type { Question } from './ask-in-turn.ts';
-import { holdersOf, receiversOf } from './holders.ts';
-import { awaitKeepers, keepTree, noKeeper } from './keep-tree.ts';
+import { tryMachinesInOrder } from './try-machines.ts';
+import type { TreeOperation } from './try-machines.ts';
+import { machinesWithTree, receiversOf } from './holders.ts';
+import { awaitKeepers, keepTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
-import { claimedBy, renderOwnTrees, renderTree, renderTrees } from './render-trees.ts';
+import {
+  scopeDownloadKeysToProject,
+  renderProjectTrees,
+  renderTree,
+  renderTrees,
+} from './render-trees.ts';
 
 /** One request about the content of a tree. */
 interface TreeRequest extends ApiContext {
-  readonly exchange: Exchange;
+  readonly exchange: HttpExchange;
   readonly signal: AbortSignal;
-  readonly transfer: Transfer;
+  readonly transfer: BinaryTransfer;
   readonly digest: Digest;
   /** True if the request is served from this machine's store alone, and never forwarded. */
   readonly isLocal: boolean;
@@ -38,19 +43,20 @@ const entryBytes = 256;
 
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
   const streams = new FileStreams();
-  const transferring = (answer: (request: TreeRequest) => Promise<void>) => (exchange: Exchange) =>
-    Transfer.run(exchange, context.clock, (transfer) => {
-      const { caller, query, signal } = exchange;
-      const isMachine = caller.role === 'server' || caller.role === 'worker';
-      const asksLocal = checkQuery(treeQuery, query).local === 'true';
-      const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
-      const digest = readDigest(exchange);
-      return answer({ ...context, exchange, signal, transfer, digest, isLocal });
-    });
+  const transferring =
+    (answer: (request: TreeRequest) => Promise<void>) => (exchange: HttpExchange) =>
+      BinaryTransfer.run(exchange, context.clock, (transfer) => {
+        const { caller, query, signal } = exchange;
+        const isMachine = caller.role === 'server' || caller.role === 'worker';
+        const asksLocal = checkQuery(treeQuery, query).local === 'true';
+        const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
+        const digest = readDigest(exchange);
+        return answer({ ...context, exchange, signal, transfer, digest, isLocal });
+      });
   return {
     '/v1/trees': {
       GET: snapshotHandler(context, (snapshot, { caller: { project } }) =>
-        project === undefined ? renderTrees(snapshot) : renderOwnTrees(snapshot, project),
+        project === undefined ? renderTrees(snapshot) : renderProjectTrees(snapshot, project),
       ),
     },
     '/v1/trees/{digest}': {
@@ -69,21 +75,21 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
   };
 }
 
-function readDigest({ params }: Exchange): Digest {
+function readDigest({ params }: HttpExchange): Digest {
   return checkBody(treeDigest, params['digest'], 'the digest');
 }
 
 async function putTree(request: TreeRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
   const keys = checkQuery(uploadQuery, exchange.query).downloads?.split(',') ?? [];
-  const downloads = claimedBy(exchange.caller.project, keys);
+  const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
   const snapshot = request.isLocal ? null : await awaitKeepers(request);
   const keepers = snapshot && receiversOf(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
   assertFits(length);
   const manifest = await readManifest(request, await transfer.take(length));
-  noteForAudit(exchange.req, { bytes: manifest.bytes, files: manifest.files });
+  addAuditFields(exchange.req, { bytes: manifest.bytes, files: manifest.files });
   const selection = await transfer.take(Math.ceil(manifest.entries.length / 8));
   const sent = selectedFiles(manifest, selection).reduce((sum, { size }) => sum + size, length);
   exchange.budget?.spend('etcd', downloads.join().length);
@@ -95,14 +101,14 @@ async function putTree(request: TreeRequest): Promise<void> {
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
   const here = (store: TreeStore) => keepTree(request, store, { manifest, files, downloads });
-  const question: Question<object> = {
+  const question: TreeOperation<object> = {
     here,
     there: (client) => client.putTree(manifest, files, { downloads, signal }),
     canRepeat: () => isUnread,
   };
   const stored = await (keepers === null
     ? here(ownStore(request))
-    : askInTurn(request, keepers, question, noKeeper(null)));
+    : tryMachinesInOrder(request, keepers, question, noKeeperError(null)));
   sendJson(exchange.res, 200, stored);
 }
 
@@ -113,11 +119,11 @@ async function sendMissing(request: TreeRequest): Promise<void> {
   const keepers = receiversOf((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
   if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
-  const question: Question<Uint8Array> = {
+  const question: TreeOperation<Uint8Array> = {
     here: (store) => store.missing(manifest),
     there: (client) => client.missingFiles(manifest, signal),
   };
-  return transfer.send([await askInTurn(request, keepers, question, noKeeper(null))]);
+  return transfer.send([await tryMachinesInOrder(request, keepers, question, noKeeperError(null))]);
 }
 
 async function sendManifest(request: TreeRequest): Promise<void> {
@@ -142,7 +148,7 @@ async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<vo
 }
 
 /** Tries the local store, which needs no etcd, and then the other machines that have the tree. */
-async function askHolders<T>(request: TreeRequest, question: Question<T>): Promise<T> {
+async function askHolders<T>(request: TreeRequest, question: TreeOperation<T>): Promise<T> {
   const { trees, units, digest, self, isLocal } = request;
   const hasIt = trees !== undefined && (await trees.list()).includes(digest);
   if (isLocal) return hasIt ? question.here(trees) : notHere(request);
@@ -153,9 +159,9 @@ async function askHolders<T>(request: TreeRequest, question: Question<T>): Promi
     if (question.canRepeat?.() === false) throw error;
     failure = error;
   }
-  const holders = holdersOf((await units.cluster()).snapshot(), digest);
+  const holders = machinesWithTree((await units.cluster()).snapshot(), digest);
   const others = holders.filter(({ id }) => id !== self.machineId);
-  return askInTurn(request, others, question, failure);
+  return tryMachinesInOrder(request, others, question, failure);
 }
 
 /** The digest is shortened, because deployers may see the message as a unit's problem. */
@@ -191,7 +197,7 @@ const maxStreams = 4;
  * Limits the file streams that this machine sends. A reader may be slow for hours, so workers have
  * a limit of their own and cannot block a keeper, and one worker cannot block all the others.
  */
-export class FileStreams {
+class FileStreams {
   readonly #toOthers = new StreamLimit(maxStreams, 'streams of files', 'busy');
   readonly #toWorkers = new StreamLimit(maxStreams, 'streams of files to workers', 'busy');
   readonly #byWorker = new Map<string, StreamLimit>();

@@ -5,7 +5,11 @@ export function isKeeper({ keepers }: ClusterSnapshot, machine: string): boolean
   return keepers?.machines.includes(machine) ?? false;
 }
 
-export function hasTree({ treeCopies }: ClusterSnapshot, machine: string, digest: Digest): boolean {
+export function machineHasTree(
+  { treeCopies }: ClusterSnapshot,
+  machine: string,
+  digest: Digest,
+): boolean {
   return treeCopies.get(machine)?.has(digest) ?? false;
 }
 
@@ -14,24 +18,26 @@ export function presentKeepers({ keepers, machines }: ClusterSnapshot): Machine[
   return keepers?.machines.flatMap((id) => machines.get(id) ?? []) ?? [];
 }
 
-export function keepersWith(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
-  return presentKeepers(snapshot).filter(({ id }) => hasTree(snapshot, id, digest));
+export function keepersWithTree(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
+  return presentKeepers(snapshot).filter(({ id }) => machineHasTree(snapshot, id, digest));
 }
 
 /** Whether a keeper has a tree. One whose musterd is stopped counts only if no keeper runs. */
-export function isKept(snapshot: ClusterSnapshot, digest: Digest): boolean {
+export function isTreeOnKeeper(snapshot: ClusterSnapshot, digest: Digest): boolean {
   const present = presentKeepers(snapshot);
   const running = present.filter(({ awaySince }) => awaySince === null);
-  return (running.length > 0 ? running : present).some(({ id }) => hasTree(snapshot, id, digest));
+  return (running.length > 0 ? running : present).some(({ id }) =>
+    machineHasTree(snapshot, id, digest),
+  );
 }
 
 /** Returns the present machines that have a tree, keepers first. */
-export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
+export function machinesWithTree(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
   const others = [...snapshot.treeCopies.keys()]
-    .filter((id) => hasTree(snapshot, id, digest) && !isKeeper(snapshot, id))
+    .filter((id) => machineHasTree(snapshot, id, digest) && !isKeeper(snapshot, id))
     .sort()
     .flatMap((id) => snapshot.machines.get(id) ?? []);
-  return [...keepersWith(snapshot, digest), ...others];
+  return [...keepersWithTree(snapshot, digest), ...others];
 }
 
 /**
@@ -41,13 +47,13 @@ export function holdersOf(snapshot: ClusterSnapshot, digest: Digest): Machine[] 
 export function receiversOf(snapshot: ClusterSnapshot, digest: Digest, self: string): Machine[] {
   const rank = ({ id, awaySince, lacksRoomForTrees }: Machine): number =>
     (awaySince === null ? 0 : 8) +
-    (hasTree(snapshot, id, digest) ? 0 : 4) +
+    (machineHasTree(snapshot, id, digest) ? 0 : 4) +
     (lacksRoomForTrees ? 2 : 0) +
     (id === self ? 0 : 1);
   return presentKeepers(snapshot).sort((a, b) => rank(a) - rank(b));
 }
 
 /** Names a machine in a message. */
-export function shownMachine({ id, hostname }: Machine): string {
+export function formatMachineName({ id, hostname }: Machine): string {
   return `${id} (${hostname})`;
 }

@@ -2,17 +2,23 @@ import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, FileStream, Manifest, Selection, TreeStore } from '@muster/core/files';
 import type { TreeStoredBody } from '@muster/protocol';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs } from '../http/retry.ts';
-import { hasTree, holdersOf, keepersWith, presentKeepers, shownMachine } from './holders.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
+import {
+  machineHasTree,
+  machinesWithTree,
+  keepersWithTree,
+  presentKeepers,
+  formatMachineName,
+} from './holders.ts';
 
-export type Keeping = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+export type KeepTreeContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
   readonly signal: AbortSignal;
 };
 
-export interface Upload {
+export interface TreeUpload {
   readonly manifest: Manifest;
   readonly files: FileStream;
   readonly downloads: readonly string[];
@@ -30,9 +36,9 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
  * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
  */
 export async function keepTree(
-  context: Keeping,
+  context: KeepTreeContext,
   store: TreeStore,
-  upload: Upload,
+  upload: TreeUpload,
 ): Promise<TreeStoredBody> {
   const { units, clock } = context;
   const { digest, bytes, files } = upload.manifest;
@@ -42,7 +48,7 @@ export async function keepTree(
   let written = await units.trees.note(record);
   for (;;) {
     const view = await units.cluster();
-    const snapshot = await view.atLeast(written.modRevision, catchUpMs);
+    const snapshot = await view.atLeast(written.modRevision, viewCatchUpMs);
     const copies = copiesOf(snapshot, digest);
     const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
     const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
@@ -51,7 +57,7 @@ export async function keepTree(
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
     const tree = snapshot.trees.get(digest);
     if (copies.areEnough || (isLate && isOneEnough)) {
-      const machines = holdersOf(snapshot, digest).length;
+      const machines = machinesWithTree(snapshot, digest).length;
       const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest, copies)];
       const revision = tree === undefined ? null : await units.trees.markSafe(tree);
       if (revision !== null) return { revision, digest, machines, warnings };
@@ -66,20 +72,20 @@ export async function keepTree(
  * Waits for a snapshot in which a keeper is present.
  * @throws {HttpError} after a timeout
  */
-export async function awaitKeepers(context: Keeping): Promise<ClusterSnapshot> {
+export async function awaitKeepers(context: KeepTreeContext): Promise<ClusterSnapshot> {
   const { units, clock } = context;
   const begun = clock.monotonic();
   for (;;) {
     const view = await units.cluster();
-    const snapshot = await view.atLeast(1, catchUpMs);
+    const snapshot = await view.atLeast(1, viewCatchUpMs);
     if (presentKeepers(snapshot).length > 0) return snapshot;
-    assertHeeded(snapshot, 'files');
-    if (clock.monotonic() - begun >= pickingMs) throw noKeeper(snapshot);
+    assertFeatureSupported(snapshot, 'files');
+    if (clock.monotonic() - begun >= pickingMs) throw noKeeperError(snapshot);
     await nextChange(context, view, snapshot);
   }
 }
 
-export function noKeeper(snapshot: ClusterSnapshot | null): HttpError {
+export function noKeeperError(snapshot: ClusterSnapshot | null): HttpError {
   const absent = snapshot?.keepers?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
   const why =
     absent.length > 0
@@ -89,9 +95,9 @@ export function noKeeper(snapshot: ClusterSnapshot | null): HttpError {
 }
 
 async function addTree(
-  { self, signal }: Keeping,
+  { self, signal }: KeepTreeContext,
   store: TreeStore,
-  { manifest, files }: Upload,
+  { manifest, files }: TreeUpload,
 ): Promise<void> {
   const open = async (missing: Selection): Promise<FileStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
@@ -115,8 +121,10 @@ interface Copies {
 }
 
 function copiesOf(snapshot: ClusterSnapshot, digest: Digest): Copies {
-  const count = keepersWith(snapshot, digest).length;
-  const lacking = presentKeepers(snapshot).filter(({ id }) => !hasTree(snapshot, id, digest));
+  const count = keepersWithTree(snapshot, digest).length;
+  const lacking = presentKeepers(snapshot).filter(
+    ({ id }) => !machineHasTree(snapshot, id, digest),
+  );
   return { count, lacking, areEnough: count >= 2 || (count === 1 && lacking.length === 0) };
 }
 
@@ -125,20 +133,20 @@ function cannotFetch({ awaySince, lacksRoomForTrees }: Machine): boolean {
 }
 
 function whyLacking(machine: Machine): string {
-  const name = `machine ${shownMachine(machine)}`;
+  const name = `machine ${formatMachineName(machine)}`;
   if (machine.awaySince !== null) return `${name} has no running musterd`;
   if (machine.lacksRoomForTrees) return `${name} has no room`;
   return `${name} has not fetched them, and the log of its musterd says why`;
 }
 
 function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies): string {
-  const names = keepersWith(snapshot, digest).map(shownMachine).join(', ');
+  const names = keepersWithTree(snapshot, digest).map(formatMachineName).join(', ');
   const why = lacking.length === 0 ? '' : `, because ${lacking.map(whyLacking).join(' and ')}`;
   return `only machine ${names} keeps the files${why}; if the one copy is lost, they have to be sent again`;
 }
 
 function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError {
-  if (lacking.length === 0) return noKeeper(snapshot);
+  if (lacking.length === 0) return noKeeperError(snapshot);
   const reasons = lacking.map(whyLacking).join('; ');
   const message = `the files have arrived, but not on two keepers: ${reasons}. Mend that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
   return new HttpError(503, 'files-few-copies', message);
@@ -146,7 +154,7 @@ function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError
 
 /** Resolves when the view has another snapshot, or after a second. */
 async function nextChange(
-  { clock, signal }: Keeping,
+  { clock, signal }: KeepTreeContext,
   view: ClusterView,
   seen: ClusterSnapshot,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import { listQuery } from '@muster/protocol/schemas/queries';
 import * as schemas from '@muster/protocol/schemas/tree-schemas';
-import { binaryType } from '../http/transfer.ts';
+import { binaryContentType } from '../http/transfer.ts';
 import type { Operations } from '../v1/openapi.ts';
 
 const machines = ['worker', 'server'] as const;
@@ -13,7 +13,7 @@ export const fileOperations = {
       deployers: 'caller',
       summary: 'The trees of files, their keepers, and the units that use them.',
       query: listQuery,
-      answers: { 200: schemas.treesAnswer },
+      responses: { 200: schemas.treesResponse },
     },
   },
   '/v1/trees/{digest}': {
@@ -21,7 +21,7 @@ export const fileOperations = {
       roles: machines,
       summary: 'One tree, and the machines that have it.',
       query: listQuery,
-      answers: { 200: schemas.treeAnswer },
+      responses: { 200: schemas.treeResponse },
       errors: ['not-found'],
     },
     PUT: {
@@ -31,8 +31,8 @@ export const fileOperations = {
       summary: 'Stores a tree on a keeper, and answers when it is safe.',
       query: schemas.uploadQuery,
       body: schemas.uploadBytes,
-      bodyType: binaryType,
-      answers: { 200: schemas.treeStoredAnswer },
+      bodyType: binaryContentType,
+      responses: { 200: schemas.treeStoredResponse },
       errors: [
         ...passedOn,
         'conflict',
@@ -51,8 +51,8 @@ export const fileOperations = {
       deployers: 'tree',
       summary: 'The list of the files, folders and links of a tree.',
       query: schemas.treeQuery,
-      contentType: binaryType,
-      answers: { 200: schemas.manifestBytes },
+      contentType: binaryContentType,
+      responses: { 200: schemas.manifestBytes },
       errors: ['machine-unreachable', 'not-found'],
     },
   },
@@ -64,9 +64,9 @@ export const fileOperations = {
       summary: 'The files of a manifest that an upload has to bring. Nothing is stored.',
       query: schemas.treeQuery,
       body: schemas.manifestBytes,
-      bodyType: binaryType,
-      contentType: binaryType,
-      answers: { 200: schemas.selectionBytes },
+      bodyType: binaryContentType,
+      contentType: binaryContentType,
+      responses: { 200: schemas.selectionBytes },
       errors: passedOn,
     },
   },
@@ -78,9 +78,9 @@ export const fileOperations = {
       summary: 'The contents of selected files. A machine sends only a few such streams at once.',
       query: schemas.treeQuery,
       body: schemas.selectionBytes,
-      bodyType: binaryType,
-      contentType: binaryType,
-      answers: { 200: schemas.contentBytes },
+      bodyType: binaryContentType,
+      contentType: binaryContentType,
+      responses: { 200: schemas.contentBytes },
       errors: ['files-mismatch', 'machine-unreachable', 'not-found'],
     },
   },

@@ -3,8 +3,8 @@ import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import type { TreeBody, TreesBody } from '@muster/protocol';
-import { ownsName, ownTrees } from '../access/deployer-rights.ts';
-import { holdersOf, isKeeper, isKept, keepersWith } from './holders.ts';
+import { projectOwnsUnitName, treeDigestsOfProject } from '../access/deployer-rights.ts';
+import { machinesWithTree, isKeeper, isTreeOnKeeper, keepersWithTree } from './holders.ts';
 
 type Use = TreesBody['trees'][number]['usedBy'][number];
 
@@ -20,8 +20,8 @@ export function renderTrees(snapshot: ClusterSnapshot): TreesBody {
     })),
     trees: inOrder(trees).map((tree) => ({
       ...fieldsOf(snapshot, tree),
-      keepers: keepersWith(snapshot, tree.digest).map(({ id }) => id),
-      machines: holdersOf(snapshot, tree.digest).length,
+      keepers: keepersWithTree(snapshot, tree.digest).map(({ id }) => id),
+      machines: machinesWithTree(snapshot, tree.digest).length,
       usedBy: inOrder(uses.get(tree.digest) ?? new Map<string, Use>()),
     })),
   };
@@ -31,7 +31,7 @@ export function renderTrees(snapshot: ClusterSnapshot): TreesBody {
 export function renderTree(snapshot: ClusterSnapshot, digest: Digest): TreeBody {
   const tree = snapshot.trees.get(digest);
   if (tree === undefined) throw new NotFoundError(`the cluster has no tree ${digest.slice(0, 12)}`);
-  const holders = holdersOf(snapshot, digest).map(({ id, apiUrl }) => {
+  const holders = machinesWithTree(snapshot, digest).map(({ id, apiUrl }) => {
     return { machine: id, apiUrl, isKeeper: isKeeper(snapshot, id) };
   });
   return { revision: snapshot.revision, ...fieldsOf(snapshot, tree), holders };
@@ -39,7 +39,7 @@ export function renderTree(snapshot: ClusterSnapshot, digest: Digest): TreeBody 
 
 function fieldsOf(snapshot: ClusterSnapshot, tree: Tree): Omit<TreeBody, 'revision' | 'holders'> {
   const { digest, bytes, files, isSafe, downloads } = tree;
-  const needsUpload = !isSafe || !isKept(snapshot, digest);
+  const needsUpload = !isSafe || !isTreeOnKeeper(snapshot, digest);
   return { digest, bytes, files, isSafe, needsUpload, downloads };
 }
 
@@ -75,14 +75,17 @@ function inOrder<T>(byKey: ReadonlyMap<string, T>): T[] {
  * Prefixes a deployer's download keys with its project. musterctl uses a tree with a URL's key
  * instead of downloading, so a forged key could otherwise put a program into an admin's unit.
  */
-export function claimedBy(project: string | undefined, keys: readonly string[]): readonly string[] {
+export function scopeDownloadKeysToProject(
+  project: string | undefined,
+  keys: readonly string[],
+): readonly string[] {
   return project === undefined ? keys : keys.map((key) => `${project}:${key.slice(-64)}`);
 }
 
 /** Lists only a project's own trees, because a unit can mount any tree whose digest it knows. */
-export function renderOwnTrees(snapshot: ClusterSnapshot, project: string): TreesBody {
+export function renderProjectTrees(snapshot: ClusterSnapshot, project: string): TreesBody {
   const all = renderTrees(snapshot);
-  const own = ownTrees(snapshot, project);
+  const own = treeDigestsOfProject(snapshot, project);
   const trees = all.trees
     .filter(({ digest }) => own.has(digest))
     .map((tree) => ({
@@ -90,7 +93,7 @@ export function renderOwnTrees(snapshot: ClusterSnapshot, project: string): Tree
       downloads: tree.downloads
         .filter((key) => !key.includes(':') || key.startsWith(`${project}:`))
         .map((key) => key.slice(-64)),
-      usedBy: tree.usedBy.filter(({ unit }) => ownsName(snapshot, project, unit)),
+      usedBy: tree.usedBy.filter(({ unit }) => projectOwnsUnitName(snapshot, project, unit)),
     }));
   return { ...all, trees };
 }

@@ -1,6 +1,6 @@
 import { isDown } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import { doesAnswer, holders } from '../render/current-state.ts';
+import { isStateForAssignment, currentHolders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 
 /**
@@ -9,10 +9,10 @@ import type { UnitRecords } from '../render/current-state.ts';
  * would assume that no machine has the unit, and refuse to stop it.
  */
 export function fleetCurrentState(records: UnitRecords): DesiredState {
-  for (const assignment of holders(records)) {
+  for (const assignment of currentHolders(records)) {
     const state = records.states.get(assignment.machine);
     if (state === undefined || state.answers < records.unit.createRevision) continue;
-    if (doesAnswer(state, assignment)) return assignment.desiredState;
+    if (isStateForAssignment(state, assignment)) return assignment.desiredState;
     return isDown(state) ? 'loaded' : 'launched';
   }
   return 'inactive';

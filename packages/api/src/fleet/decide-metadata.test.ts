@@ -1,14 +1,14 @@
-import { decideMetadata } from './decide-metadata.ts';
-import { readMetadataOps } from './read-body.ts';
+import { decideFleetMetadataPatch } from './decide-metadata.ts';
+import { parseFleetMetadataOps } from './read-body.ts';
 
 const a = 'a'.repeat(32);
 const b = 'b'.repeat(32);
 const set = (path: string, value: unknown, op = 'add'): object => ({ op, path, value });
 
 function patchesIn(ops: unknown): unknown {
-  const read = readMetadataOps(ops);
+  const read = parseFleetMetadataOps(ops);
   if (read.type === 'malformed') return `unreadable: ${read.why}`;
-  const decision = decideMetadata(read.body);
+  const decision = decideFleetMetadataPatch(read.body);
   if (decision.type === 'refused') return decision.message;
   return [...decision.patches].map(([machine, patch]) => [machine, [...patch]]);
 }

@@ -5,7 +5,7 @@ import type { MetadataOpBody } from './read-body.ts';
 /** The new values by machine and key. Null removes the key. */
 type MetadataPatches = ReadonlyMap<string, ReadonlyMap<string, string | null>>;
 
-export type MetadataDecision =
+type MetadataDecision =
   | { readonly type: 'patches'; readonly patches: MetadataPatches }
   | { readonly type: 'refused'; readonly message: string };
 
@@ -13,7 +13,7 @@ export type MetadataDecision =
  * Combines the operations of a PATCH request. Later ones override earlier ones. If one is invalid,
  * all of them are refused.
  */
-export function decideMetadata(ops: readonly MetadataOpBody[]): MetadataDecision {
+export function decideFleetMetadataPatch(ops: readonly MetadataOpBody[]): MetadataDecision {
   const patches = new Map<string, Map<string, string | null>>();
   for (const { op, path, value } of ops) {
     if (op !== 'add' && op !== 'replace' && op !== 'remove') {

@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
 import type { StoredUnit } from '../units/decide-unit-write.ts';
-import { decidePut, readPut } from './decide-put.ts';
-import { readPutBody } from './read-body.ts';
+import { decideFleetPut, validateFleetPut } from './decide-put.ts';
+import { parseFleetPutBody } from './read-body.ts';
 
 const origin = { by: 'somebody' };
 const sleep = [{ section: 'Service', name: 'ExecStart', value: '/bin/sleep 3000' }];
@@ -28,10 +28,10 @@ function stored(desiredState: DesiredState, file: string | null = text): StoredU
 
 /** Sums up the decision: `409 message`, `201 launched same`, or `204 nothing` without a write. */
 function outcomeOf(name: string, body: object, current: StoredUnit | null): string {
-  const read = readPutBody(body);
+  const read = parseFleetPutBody(body);
   if (read.type === 'malformed') return `unreadable: ${read.why}`;
-  const put = readPut(name, read.body);
-  const decision = 'type' in put ? put : decidePut(put, { current, origin });
+  const put = validateFleetPut(name, read.body);
+  const decision = 'type' in put ? put : decideFleetPut(put, { current, origin });
   if (decision.type === 'refused') return `${decision.status} ${decision.message}`;
   const { write, status } = decision;
   if (write === null) return `${status} nothing`;
@@ -225,20 +225,20 @@ test.each<[unknown, string]>([
   [{ options: [null] }, 'options[0] must be an object'],
   [{ options: [{}, { value: 5 }] }, 'options[1].value must be a string'],
 ])('the body %j cannot be read: %s', (body, why) => {
-  expect(readPutBody(body)).toEqual({ type: 'malformed', why });
+  expect(parseFleetPutBody(body)).toEqual({ type: 'malformed', why });
 });
 
 test('absent, null and a key in another case', () => {
   const nothing = { type: 'read', body: { name: '', options: [], desiredState: '' } };
   for (const body of [null, {}, { name: null, options: null, extra: [1] }]) {
-    expect(readPutBody(body)).toEqual(nothing);
+    expect(parseFleetPutBody(body)).toEqual(nothing);
   }
   const cased = {
     NAME: 'a',
     Options: [{ Section: 's', NAME: 'n', vaLue: 'v' }],
     DESIREDSTATE: 'x',
   };
-  expect(readPutBody(cased)).toEqual({
+  expect(parseFleetPutBody(cased)).toEqual({
     type: 'read',
     body: { name: 'a', options: [{ section: 's', name: 'n', value: 'v' }], desiredState: 'x' },
   });
@@ -251,9 +251,9 @@ const option = fc.record({ section: word, name: word, value: line });
 test('property: stored options are read back unchanged, and have the same hash as in fleet', () => {
   fc.assert(
     fc.property(fc.array(option, { minLength: 1, maxLength: 12 }), (options) => {
-      const put = readPut('a.target', { name: '', options, desiredState: '' });
+      const put = validateFleetPut('a.target', { name: '', options, desiredState: '' });
       if ('type' in put || put.content === null || put.contentProblem !== null) return;
-      const decision = decidePut(put, { current: null, origin });
+      const decision = decideFleetPut(put, { current: null, origin });
       const set = decision.type === 'settled' ? decision.write?.set : undefined;
       const back = parseUnitFile(set?.file ?? '').options;
       expect(bySection(back)).toEqual(bySection(options));
@@ -275,10 +275,10 @@ test('property: no value can inject another option', () => {
   });
   fc.assert(
     fc.property(fc.array(wild, { minLength: 1, maxLength: 4 }), (given) => {
-      const read = readPutBody({ options: given });
+      const read = parseFleetPutBody({ options: given });
       if (read.type === 'malformed') throw new Error(read.why);
       const { options } = read.body;
-      const put = readPut('a.target', read.body);
+      const put = validateFleetPut('a.target', read.body);
       if ('type' in put || put.contentProblem !== null) return;
       const back = parseUnitFile(put.content?.text ?? '').options;
       expect(bySection(back)).toEqual(bySection(options));
@@ -328,7 +328,7 @@ test('in a failed change only another file is forced, although each request has 
       desiredState: 'launched',
     };
     const current = exists ? { unit, file: '' } : null;
-    const decision = decidePut(request, { current, changes, origin: by });
+    const decision = decideFleetPut(request, { current, changes, origin: by });
     return decision.type === 'settled' ? decision.write?.set?.rolling : decision;
   };
   const held = { id: 'r', isFileOnly: true };

@@ -8,18 +8,18 @@ import {
 } from '@muster/core';
 import type { Change, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { checkText } from '../files/check-texts.ts';
-import { fileFailure } from '../changes/failed-file.ts';
+import { checkUnitFileLeniently } from '../files/check-texts.ts';
+import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
-import type { StoredUnit, UnitContent, CheckedRequest } from '../units/decide-unit-write.ts';
-import { nowhere } from '../units/unit-placements.ts';
+import type { StoredUnit, UnitContent, CheckedUnitRequest } from '../units/decide-unit-write.ts';
+import { noPlacements } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
-import type { PutBody } from './read-body.ts';
+import type { FleetPutBody } from './read-body.ts';
 
 /**
  * A PUT request with a valid unit name, checked as far as that is possible without data from etcd.
  */
-export interface Put {
+export interface FleetPutRequest {
   readonly name: string;
   /** The unit file, or null if the request contains none. */
   readonly content: UnitContent | null;
@@ -29,13 +29,13 @@ export interface Put {
   readonly desiredState: string;
 }
 
-export interface PutRefusal {
+interface PutRefusal {
   readonly type: 'refused';
   readonly status: number;
   readonly message: string;
 }
 
-export type PutDecision =
+type PutDecision =
   | {
       readonly type: 'settled';
       /** 201 if a unit file is stored, and 204 if only the desired state changes. */
@@ -46,7 +46,7 @@ export type PutDecision =
   | PutRefusal;
 
 /** @param name - the unit name in the URL */
-export function readPut(name: string, body: PutBody): Put | PutRefusal {
+export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequest | PutRefusal {
   if (body.name !== '' && body.name !== name) {
     return refuse(
       400,
@@ -59,7 +59,7 @@ export function readPut(name: string, body: PutBody): Put | PutRefusal {
   if (body.options.length === 0) return { name, content: null, contentProblem: null, desiredState };
   const file: UnitFile = { options: body.options };
   const content = { hash: hashUnitFile(file), text: serializeUnitFile(file) };
-  const [contentProblem = null] = checkText(file, name).problems;
+  const [contentProblem = null] = checkUnitFileLeniently(file, name).problems;
   return { name, content, contentProblem, desiredState };
 }
 
@@ -68,12 +68,12 @@ export function readPut(name: string, body: PutBody): Put | PutRefusal {
  * fleet. Content that differs from the stored one replaces it. If the request then has no desired
  * state, the unit becomes `inactive`.
  */
-export function decidePut(
-  put: Put,
+export function decideFleetPut(
+  put: FleetPutRequest,
   {
     current,
     templateProject,
-    placements = nowhere,
+    placements = noPlacements,
     changes = new Map(),
     origin,
   }: {
@@ -99,7 +99,8 @@ export function decidePut(
   if ('type' in request) return request;
   // Clients resend the file with each request, so only a different file overrides a failed change.
   const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
-  const replace = (current !== null && isNewContent) || fileFailure({ changes }, wanted) === null;
+  const replace =
+    (current !== null && isNewContent) || storedFailureOfUnitFile({ changes }, wanted) === null;
   const decision = decideUnitWrite(
     { ...request, replace },
     {
@@ -124,7 +125,11 @@ export function decidePut(
   return { type: 'settled', status, write: decision.type === 'write' ? decision.write : null };
 }
 
-function requestOf({ name, content, ...put }: Put): Omit<CheckedRequest, 'replace'> | PutRefusal {
+function requestOf({
+  name,
+  content,
+  ...put
+}: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> | PutRefusal {
   const wanted = put.desiredState === '' ? 'inactive' : put.desiredState;
   const desiredState = desiredStates.find((state) => state === wanted);
   if (desiredState === undefined) {

@@ -1,5 +1,5 @@
 import { ApiFixture } from '../testing/fixture.ts';
-import { discovery } from './discovery.ts';
+import { fleetDiscoveryDocument } from './discovery.ts';
 
 let fixture: ApiFixture;
 beforeAll(async () => {
@@ -7,11 +7,13 @@ beforeAll(async () => {
 });
 afterAll(() => fixture.close());
 
-const methods = Object.values(discovery.resources).flatMap((each) => Object.values(each.methods));
+const methods = Object.values(fleetDiscoveryDocument.resources).flatMap((each) =>
+  Object.values(each.methods),
+);
 const routes = [...new Set(methods.map(({ path }) => path))];
 
 test.each(methods)('$id is served as described', async ({ httpMethod, path }) => {
-  const url = `/${discovery.servicePath}${path.replace('{unitName}', 'no.service')}`;
+  const url = `/${fleetDiscoveryDocument.servicePath}${path.replace('{unitName}', 'no.service')}`;
   const { status } = await fixture.request(httpMethod, url);
   // A PUT or PATCH request without a body is refused, but not because of its method or path.
   const expected = { GET: [200, 404], DELETE: [404], PUT: [415], PATCH: [400] }[httpMethod];
@@ -19,7 +21,7 @@ test.each(methods)('$id is served as described', async ({ httpMethod, path }) =>
 });
 
 test.each(routes)('every method of %s is described', async (path) => {
-  const url = `/${discovery.servicePath}${path.replace('{unitName}', 'no.service')}`;
+  const url = `/${fleetDiscoveryDocument.servicePath}${path.replace('{unitName}', 'no.service')}`;
   const { headers, status } = await fixture.request('POST', url);
   const described = methods.filter((method) => method.path === path);
   expect(status).toBe(405);
@@ -29,13 +31,13 @@ test.each(routes)('every method of %s is described', async (path) => {
 });
 
 test('exactly the schemas that are referenced exist', () => {
-  const references = JSON.stringify(discovery).matchAll(/"\$ref":"(\w+)"/g);
+  const references = JSON.stringify(fleetDiscoveryDocument).matchAll(/"\$ref":"(\w+)"/g);
   const names = [...references].map(([, name]) => name);
-  expect(new Set(names)).toEqual(new Set(Object.keys(discovery.schemas)));
+  expect(new Set(names)).toEqual(new Set(Object.keys(fleetDiscoveryDocument.schemas)));
 });
 
 test('the document has the fields that client generators need', () => {
-  expect(discovery).toMatchObject({
+  expect(fleetDiscoveryDocument).toMatchObject({
     kind: 'discovery#restDescription',
     discoveryVersion: 'v1',
     id: 'fleet:v1',

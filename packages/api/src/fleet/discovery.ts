@@ -138,7 +138,7 @@ const resources: Readonly<Record<string, { readonly methods: Readonly<Record<str
  * `$ENDPOINT` is a placeholder, because a server behind a unix socket does not know its own
  * address. Clients replace it with the address to which they connect, as fleet's own client does.
  */
-export const discovery = {
+export const fleetDiscoveryDocument = {
   kind: 'discovery#restDescription',
   discoveryVersion: 'v1',
   id: 'fleet:v1',

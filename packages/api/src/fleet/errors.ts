@@ -4,12 +4,12 @@ import {
   StoreUnavailableError,
   StoreUntrustedError,
 } from '@muster/core';
-import { statusOf } from '../http/exchange.ts';
+import { httpStatusOfError } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { FleetErrorBody } from './rows.ts';
 
 /** Makes an error response with fleet's text. @param message - '' where fleet sends none */
-export function refusal(
+export function fleetError(
   status: number,
   message: string,
   headers: Record<string, string> = {},
@@ -19,7 +19,7 @@ export function refusal(
 
 /** Renders an error in the format of fleet's API. */
 export function fleetErrorBody(error: unknown): FleetErrorBody {
-  return { error: { code: statusOf(error).status, message: messageOf(error) } };
+  return { error: { code: httpStatusOfError(error).status, message: messageOf(error) } };
 }
 
 function messageOf(error: unknown): string {

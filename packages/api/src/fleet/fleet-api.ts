@@ -2,44 +2,44 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
 import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { heededChanges } from '../changes/failed-file.ts';
-import { admitText, whileHeld } from '../files/check-texts.ts';
-import { originOf } from '../http/caller.ts';
+import { readApplicableChanges } from '../changes/failed-file.ts';
+import { admitNewUnitFile, requirePinnedTrees } from '../files/check-texts.ts';
+import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
-import { catchUpMs, retryOnConflict } from '../http/retry.ts';
-import { metadataAfter, writeMetadata } from '../machines/write-metadata.ts';
+import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
 import { deriveCurrentState, recordsOfDetail } from '../render/current-state.ts';
-import { writeClaiming } from '../routes/claim-hosts.ts';
+import { writeUnitsClaimingHosts } from '../routes/claim-hosts.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
-import { nowhere, readPlacements } from '../units/unit-placements.ts';
-import { decideMetadata } from './decide-metadata.ts';
-import { decidePut, readPut } from './decide-put.ts';
-import { discovery } from './discovery.ts';
-import { refusal } from './errors.ts';
+import { noPlacements, readPlacements } from '../units/unit-placements.ts';
+import { decideFleetMetadataPatch } from './decide-metadata.ts';
+import { decideFleetPut, validateFleetPut } from './decide-put.ts';
+import { fleetDiscoveryDocument } from './discovery.ts';
+import { fleetError } from './errors.ts';
 import { ListingCache } from './listing-cache.ts';
-import type { Listing } from './listing-cache.ts';
-import { LoweredUnits } from './lowered-units.ts';
+import type { FleetListing } from './listing-cache.ts';
+import { FleetStopTracker } from './stop-tracker.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
-import { cutPage } from './pages.ts';
+import { selectPage } from './pages.ts';
 import type { FleetTarget } from './paths.ts';
-import { readMetadataOps, readPutBody } from './read-body.ts';
-import type { ReadBody } from './read-body.ts';
+import { parseFleetMetadataOps, parseFleetPutBody } from './read-body.ts';
+import type { BodyParseResult } from './read-body.ts';
 import {
   machineRows,
-  renderRow,
-  renderState,
-  renderUnit,
+  renderFleetRow,
+  renderFleetState,
+  renderFleetUnit,
   stateRowOf,
   stateRows,
   unitRowOf,
   unitRows,
 } from './rows.ts';
-import type { Row, UnitRow } from './rows.ts';
-import { isLowering } from './show-lowering.ts';
+import type { ListingRow, UnitRow } from './rows.ts';
+import { isStopWrite } from './restart-workaround.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -54,7 +54,7 @@ interface ListingKind {
   readonly field: 'units' | 'states' | 'machines';
   /** Identifies the listing and its filters. A page token is valid only for the same listing. */
   readonly what: string;
-  readonly rows: (snapshot: ClusterSnapshot) => readonly Row[];
+  readonly rows: (snapshot: ClusterSnapshot) => readonly ListingRow[];
 }
 
 /**
@@ -72,7 +72,7 @@ const maxBodyBytes = 8 * 1024 * 1024;
 export class FleetApi {
   readonly #options: FleetApiOptions;
   readonly #listings: ListingCache;
-  readonly #lowered: LoweredUnits;
+  readonly #lowered: FleetStopTracker;
   #tokenLimit: number;
   /** The highest revision that a response has shown. */
   #latestRevision: Revision = 0;
@@ -81,7 +81,7 @@ export class FleetApi {
     this.#tokenLimit = checkedLimit(options.tokenLimit);
     this.#options = options;
     this.#listings = new ListingCache(options);
-    this.#lowered = new LoweredUnits(options.clock);
+    this.#lowered = new FleetStopTracker(options.clock);
   }
 
   /** Changes the number of rows on a page. @throws {InvalidInputError} when it is out of range */
@@ -95,22 +95,22 @@ export class FleetApi {
    * @throws {StoreUnavailableError} on every path, when etcd does not answer
    * @throws {StoreUntrustedError} on every path, when etcd was wiped or replaced
    */
-  async answer(target: FleetTarget, exchange: Exchange): Promise<void> {
+  async answer(target: FleetTarget, exchange: HttpExchange): Promise<void> {
     const { units, self } = this.#options;
     // fleet reports an outage of etcd on every path. Any read shows whether there is one.
     await units.machine(self.machineId);
     switch (target.type) {
       case 'prefix':
-        throw refusal(405, '');
+        throw fleetError(405, '');
       case 'nothing':
-        throw refusal(404, '');
+        throw fleetError(404, '');
       case 'malformed':
-        throw refusal(400, target.why);
+        throw fleetError(400, target.why);
       case 'moved':
         return sendMoved(target.to, exchange);
       case 'discovery':
         onlyGet(exchange, 400, 'only HTTP GET supported against this resource');
-        return sendJson(exchange.res, 200, discovery);
+        return sendJson(exchange.res, 200, fleetDiscoveryDocument);
       case 'machines':
         return this.#machines(exchange);
       case 'units':
@@ -131,7 +131,7 @@ export class FleetApi {
     }
   }
 
-  async #machines(exchange: Exchange): Promise<void> {
+  async #machines(exchange: HttpExchange): Promise<void> {
     switch (exchange.req.method ?? '') {
       case 'GET':
         return this.#list(exchange, { field: 'machines', what: 'machines', rows: machineRows });
@@ -142,7 +142,7 @@ export class FleetApi {
     }
   }
 
-  async #unit(exchange: Exchange, name: string): Promise<void> {
+  async #unit(exchange: HttpExchange, name: string): Promise<void> {
     switch (exchange.req.method ?? '') {
       case 'GET':
         return this.#getUnit(exchange, name);
@@ -155,14 +155,14 @@ export class FleetApi {
     }
   }
 
-  async #list({ res, query }: Exchange, { field, what, rows }: ListingKind): Promise<void> {
+  async #list({ res, query }: HttpExchange, { field, what, rows }: ListingKind): Promise<void> {
     const tokenLimit = this.#tokenLimit;
     const token = readToken(query, tokenLimit);
     const from = token?.continued ?? null;
     const cached = from === null ? null : this.#listings.find(from.listing, what);
     const listing = cached ?? (await this.#listNow({ what, rows }, from?.revision ?? 0));
-    const page = cutPage(listing.rows, token, tokenLimit);
-    const body = page.rows.length === 0 ? {} : { [field]: page.rows.map(renderRow) };
+    const page = selectPage(listing.rows, token, tokenLimit);
+    const body = page.rows.length === 0 ? {} : { [field]: page.rows.map(renderFleetRow) };
     const id = from !== null && cached !== null ? from.listing : null;
     if (page.next === null) {
       if (id !== null) this.#listings.remove(id);
@@ -180,19 +180,19 @@ export class FleetApi {
   async #listNow(
     { what, rows }: Pick<ListingKind, 'what' | 'rows'>,
     atLeast: Revision,
-  ): Promise<Listing> {
+  ): Promise<FleetListing> {
     const view = await this.#options.units.cluster();
     const known = Math.max(atLeast, this.#latestRevision);
-    const snapshot = known === 0 ? view.snapshot() : await view.atLeast(known, catchUpMs);
+    const snapshot = known === 0 ? view.snapshot() : await view.atLeast(known, viewCatchUpMs);
     const { revision } = snapshot;
     return this.#listings.findAt(what, revision) ?? { what, revision, rows: rows(snapshot) };
   }
 
-  async #getUnit({ res }: Exchange, name: string): Promise<void> {
+  async #getUnit({ res }: HttpExchange, name: string): Promise<void> {
     const detail = await this.#detail(name);
     if (detail === null) throw noSuchUnit();
     const row = unitRowOf(detail);
-    const { currentState: _, ...unit } = renderUnit(row);
+    const { currentState: _, ...unit } = renderFleetUnit(row);
     const currentState = row.isGlobal ? null : this.#shownState(detail, row);
     sendJson(res, 200, currentState === null ? unit : { currentState, ...unit });
   }
@@ -204,26 +204,26 @@ export class FleetApi {
   }
 
   /** Sends an empty object where a unit has no state. Clients do not expect a 404 here. */
-  async #state({ res }: Exchange, name: string): Promise<void> {
+  async #state({ res }: HttpExchange, name: string): Promise<void> {
     const detail = await this.#detail(name);
     const row = detail === null ? null : stateRowOf(detail);
-    sendJson(res, 200, row === null ? {} : renderState(row));
+    sendJson(res, 200, row === null ? {} : renderFleetState(row));
   }
 
-  async #putUnit(exchange: Exchange, name: string): Promise<void> {
+  async #putUnit(exchange: HttpExchange, name: string): Promise<void> {
     const { req, res } = exchange;
     checkContentType(req);
     const json = await decodeBody(exchange);
-    const put = readPut(name, bodyOf(readPutBody(json)));
-    if ('type' in put) throw refusal(put.status, put.message);
+    const put = validateFleetPut(name, bodyOf(parseFleetPutBody(json)));
+    if ('type' in put) throw fleetError(put.status, put.message);
     const { units, self, clock } = this.#options;
-    const origin = originOf(req, self.hostname, clock.now());
+    const origin = requestOrigin(req, self.hostname, clock.now());
     const status = await retryOnConflict(async () => {
       const template = templateOf(name) ?? name;
       const names = [...new Set([name, template])];
       const [stored, changes] = await Promise.all([
         units.units(names),
-        heededChanges(units, names),
+        readApplicableChanges(units, names),
       ]);
       const current = stored.get(name) ?? null;
       if (current !== null) this.#recordRevision(current.unit.modRevision);
@@ -231,22 +231,22 @@ export class FleetApi {
       const placements = isStart
         ? await readPlacements(units, [current.unit], this.#options)
         : null;
-      const decision = decidePut(put, {
+      const decision = decideFleetPut(put, {
         current,
         templateProject: stored.get(template)?.unit.project,
-        placements: placements?.get(name) ?? nowhere,
+        placements: placements?.get(name) ?? noPlacements,
         changes,
         origin,
       });
-      if (decision.type === 'refused') throw refusal(decision.status, decision.message);
+      if (decision.type === 'refused') throw fleetError(decision.status, decision.message);
       if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
-      if (isNew) await admitText(units, decision.write);
-      const writes = [isNew ? whileHeld(decision.write) : decision.write];
+      if (isNew) await admitNewUnitFile(units, decision.write);
+      const writes = [isNew ? requirePinnedTrees(decision.write) : decision.write];
       const isChecked = isNew || (put.desiredState === 'launched' && !isStart);
-      const [outcome] = await writeClaiming(units, writes, isChecked ? writes : []);
+      const [outcome] = await writeUnitsClaimingHosts(units, writes, isChecked ? writes : []);
       if (outcome?.type !== 'written') return null;
-      if (isLowering(current?.unit ?? null, decision.write)) {
+      if (isStopWrite(current?.unit ?? null, decision.write)) {
         this.#lowered.record(name, outcome.revision);
       }
       this.#recordRevision(outcome.revision);
@@ -256,10 +256,10 @@ export class FleetApi {
     sendNothing(res, status);
   }
 
-  async #deleteUnit({ req, res }: Exchange, name: string): Promise<void> {
+  async #deleteUnit({ req, res }: HttpExchange, name: string): Promise<void> {
     if (checkUnitName(name) !== null) throw noSuchUnit();
     const { units, self, clock } = this.#options;
-    const origin = originOf(req, self.hostname, clock.now());
+    const origin = requestOrigin(req, self.hostname, clock.now());
     const [result] = await destroyUnits(units, [name], origin);
     if (result === undefined || result.result === 'absent') throw noSuchUnit();
     if (result.result === 'conflict') throw busy(name);
@@ -267,16 +267,16 @@ export class FleetApi {
     sendNothing(res, 204);
   }
 
-  async #patchMachines(exchange: Exchange): Promise<void> {
+  async #patchMachines(exchange: HttpExchange): Promise<void> {
     const { req, res, signal } = exchange;
     const { units, clock, self } = this.#options;
     const json = await decodeBody(exchange);
-    const decision = decideMetadata(bodyOf(readMetadataOps(json)));
-    if (decision.type === 'refused') throw refusal(400, decision.message);
+    const decision = decideFleetMetadataPatch(bodyOf(parseFleetMetadataOps(json)));
+    if (decision.type === 'refused') throw fleetError(400, decision.message);
     const snapshot = (await units.cluster()).snapshot();
     // Check all sizes first, so that a request that fails changes no machine.
-    for (const [machine, patch] of decision.patches) metadataAfter(snapshot, machine, patch);
-    const origin = originOf(req, self.hostname, clock.now());
+    for (const [machine, patch] of decision.patches) metadataAfterPatch(snapshot, machine, patch);
+    const origin = requestOrigin(req, self.hostname, clock.now());
     for (const [machine, patch] of decision.patches) {
       const { revision } = await writeMetadata({ units, clock, origin, signal }, machine, patch);
       this.#recordRevision(revision);
@@ -314,59 +314,59 @@ function readToken(query: URLSearchParams, limit: number): PageToken | null {
   const values = query.getAll('nextPageToken');
   if (values.length === 0) return null;
   const decoded = decodePageToken(values, limit);
-  if (decoded.type === 'refused') throw refusal(400, decoded.why);
+  if (decoded.type === 'refused') throw fleetError(400, decoded.why);
   return decoded.token;
 }
 
 function onlyGet(
-  { req }: Exchange,
+  { req }: HttpExchange,
   status = 405,
   message = 'only GET supported against this resource',
 ): void {
-  if (req.method !== 'GET') throw refusal(status, message, { Allow: 'GET' });
+  if (req.method !== 'GET') throw fleetError(status, message, { Allow: 'GET' });
 }
 
 function notAllowed(methods: readonly string[]): Error {
   const names = `${methods.slice(0, -1).join(', ')} and ${methods.at(-1)}`;
   const Allow = methods.join(', ');
-  return refusal(405, `only ${names} supported against this resource`, { Allow });
+  return fleetError(405, `only ${names} supported against this resource`, { Allow });
 }
 
 function noSuchUnit(): Error {
-  return refusal(404, 'unit does not exist');
+  return fleetError(404, 'unit does not exist');
 }
 
 function busy(name: string): Error {
-  return refusal(409, `unit ${quoted(name)} is being changed by others, try again`);
+  return fleetError(409, `unit ${quoted(name)} is being changed by others, try again`);
 }
 
 /** Accepts only a single `Content-Type`, which must be JSON. Its parameters are ignored. */
 function checkContentType(req: IncomingMessage): void {
   const types = req.headersDistinct['content-type'] ?? [];
   const [type = ''] = types;
-  if (types.length !== 1) throw refusal(415, `expected 1 Content-Type, got ${types.length}`);
+  if (types.length !== 1) throw fleetError(415, `expected 1 Content-Type, got ${types.length}`);
   if (!/^\s*application\/json\s*(?:;|$)/i.test(type)) {
-    throw refusal(415, 'only acceptable Content-Type is application/json');
+    throw fleetError(415, 'only acceptable Content-Type is application/json');
   }
 }
 
-async function decodeBody(exchange: Exchange): Promise<unknown> {
+async function decodeBody(exchange: HttpExchange): Promise<unknown> {
   const bytes = await readBody(exchange, maxBodyBytes);
   const json = parseJson(bytes);
   if (json.type === 'parsed') return json.value;
   throw undecodable(bytes.length === 0 ? 'EOF' : json.why);
 }
 
-function bodyOf<T>(read: ReadBody<T>): T {
+function bodyOf<T>(read: BodyParseResult<T>): T {
   if (read.type === 'read') return read.body;
   throw undecodable(read.why);
 }
 
 function undecodable(why: string): Error {
-  return refusal(400, `unable to decode body: ${why}`);
+  return fleetError(400, `unable to decode body: ${why}`);
 }
 
-function sendMoved(to: string, { res, query }: Exchange): void {
+function sendMoved(to: string, { res, query }: HttpExchange): void {
   const search = query.toString();
   sendNothing(res, 301, { Location: search === '' ? to : `${to}?${search}` });
 }

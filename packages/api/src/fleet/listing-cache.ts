@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Clock, Revision } from '@muster/core';
 import { listingIdBytes } from './page-token.ts';
-import type { Row } from './rows.ts';
+import type { ListingRow } from './rows.ts';
 
 export interface ListingCacheOptions {
   readonly clock: Clock;
@@ -9,17 +9,17 @@ export interface ListingCacheOptions {
   readonly signal: AbortSignal;
 }
 
-export interface Listing {
+export interface FleetListing {
   /** Identifies the listing and its filters. A page token is valid only for the same listing. */
   readonly what: string;
   /** etcd's revision of the snapshot. */
   readonly revision: Revision;
   /** Sorted by key. */
-  readonly rows: readonly Row[];
+  readonly rows: readonly ListingRow[];
 }
 
 interface CachedListing {
-  readonly listing: Listing;
+  readonly listing: FleetListing;
   lastUse: number;
 }
 
@@ -46,7 +46,7 @@ export class ListingCache {
   }
 
   /** @returns a random id in hex, which clients cannot guess */
-  add(listing: Listing): string {
+  add(listing: FleetListing): string {
     const id = randomBytes(listingIdBytes).toString('hex');
     this.#listings.set(id, { listing, lastUse: this.#options.clock.monotonic() });
     const [oldest] = this.#listings.keys();
@@ -56,7 +56,7 @@ export class ListingCache {
   }
 
   /** Returns null when there is no such listing, or not any more. */
-  find(id: string, what: string): Listing | null {
+  find(id: string, what: string): FleetListing | null {
     const cached = this.#listings.get(id);
     if (cached === undefined || cached.listing.what !== what || this.#isTooOld(cached)) return null;
     cached.lastUse = this.#options.clock.monotonic();
@@ -66,7 +66,7 @@ export class ListingCache {
   }
 
   /** Returns the same listing if it was made for another client at this revision, or else null. */
-  findAt(what: string, revision: Revision): Listing | null {
+  findAt(what: string, revision: Revision): FleetListing | null {
     const found = [...this.#listings.values()].find(
       ({ listing }) => listing.what === what && listing.revision === revision,
     );

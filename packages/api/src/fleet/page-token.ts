@@ -45,7 +45,7 @@ export function encodePageToken({ limit, page, continued }: PageToken): string {
   return Buffer.concat(parts).toString('base64').replaceAll('+', '-').replaceAll('/', '_');
 }
 
-export type DecodedToken =
+type DecodedToken =
   | { readonly type: 'token'; readonly token: PageToken }
   /** `why` is the error text that fleet has for this. */
   | { readonly type: 'refused'; readonly why: string };

@@ -4,9 +4,9 @@ import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { ListingCache } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
-import { cutPage } from './pages.ts';
-import { keyOf } from './rows.ts';
-import type { Row } from './rows.ts';
+import { selectPage } from './pages.ts';
+import { rowKeyOf } from './rows.ts';
+import type { ListingRow } from './rows.ts';
 
 const machine: Omit<Machine, 'id'> = {
   bootId: 'boot',
@@ -19,9 +19,9 @@ const machine: Omit<Machine, 'id'> = {
   awaySince: null,
   modRevision: 1,
 };
-const rowsOf = (names: Iterable<string>): Row[] =>
+const rowsOf = (names: Iterable<string>): ListingRow[] =>
   [...names].sort().map((id) => ({ type: 'machine', machine: { ...machine, id }, metadata: {} }));
-const namesOf = (rows: readonly Row[]): string[] => rows.map((row) => keyOf(row).name);
+const namesOf = (rows: readonly ListingRow[]): string[] => rows.map((row) => rowKeyOf(row).name);
 const listing = 'ab'.repeat(8);
 const after = (name: string, at = ''): PageToken => ({
   limit: 2,
@@ -84,7 +84,7 @@ describe('tokens', () => {
     fc.assert(
       fc.property(text, fc.integer({ min: 1, max: 3 }), (value, limit) => {
         const decoded = decodePageToken([value], limit);
-        if (decoded.type === 'token') cutPage(rowsOf(['a', 'b', 'c']), decoded.token, limit);
+        if (decoded.type === 'token') selectPage(rowsOf(['a', 'b', 'c']), decoded.token, limit);
       }),
       { numRuns: 1000 },
     );
@@ -103,7 +103,7 @@ describe('a page', () => {
     ['after everything', after('z'), '', null],
     ['which ends with the last item', after('c'), 'de', null],
   ])('%s', (_what, token, names, next) => {
-    const page = cutPage(rows, token, 2);
+    const page = selectPage(rows, token, 2);
     expect([namesOf(page.rows).join(''), page.next?.name ?? null]).toEqual([names, next]);
   });
 });
@@ -132,7 +132,7 @@ test('property: items that exist the whole time are listed exactly once and in o
         let token: PageToken | null = null;
         const seen: string[] = [];
         for (let i = 0; ; i += 1) {
-          const page = cutPage(rows, token, limit);
+          const page = selectPage(rows, token, limit);
           seen.push(...namesOf(page.rows));
           if (page.next === null) break;
           expect(i).toBeLessThan(500);

@@ -1,9 +1,9 @@
 import type { PageToken, RowKey } from './page-token.ts';
-import { compareKeys, keyOf } from './rows.ts';
-import type { Row } from './rows.ts';
+import { compareRowKeys, rowKeyOf } from './rows.ts';
+import type { ListingRow } from './rows.ts';
 
-export interface Page {
-  readonly rows: readonly Row[];
+export interface ListingPage {
+  readonly rows: readonly ListingRow[];
   /** Key of the last row; null on the last page. */
   readonly next: RowKey | null;
 }
@@ -14,27 +14,31 @@ export interface Page {
  * @param token - null for the first page. If the token contains a key, the page begins after this
  *   key, even if that row is gone. Otherwise it selects the page by its number, as in fleet.
  */
-export function cutPage(rows: readonly Row[], token: PageToken | null, limit: number): Page {
+export function selectPage(
+  rows: readonly ListingRow[],
+  token: PageToken | null,
+  limit: number,
+): ListingPage {
   const start = startOf(rows, token, limit);
   const page = rows.slice(start, start + limit);
   const last = page.at(-1);
   const isLast = last === undefined || start + limit >= rows.length;
-  return { rows: page, next: isLast ? null : keyOf(last) };
+  return { rows: page, next: isLast ? null : rowKeyOf(last) };
 }
 
-function startOf(rows: readonly Row[], token: PageToken | null, limit: number): number {
+function startOf(rows: readonly ListingRow[], token: PageToken | null, limit: number): number {
   if (token === null) return 0;
   if (token.continued === null) return (token.page - 1) * limit;
   return firstAfter(rows, token.continued.after);
 }
 
-function firstAfter(rows: readonly Row[], key: RowKey): number {
+function firstAfter(rows: readonly ListingRow[], key: RowKey): number {
   let low = 0;
   let high = rows.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     const row = rows[middle];
-    if (row !== undefined && compareKeys(keyOf(row), key) <= 0) low = middle + 1;
+    if (row !== undefined && compareRowKeys(rowKeyOf(row), key) <= 0) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -1,7 +1,7 @@
 import type { UnitOption } from '@muster/core';
 
 /** The body of a PUT request. Its values are not checked yet. */
-export interface PutBody {
+export interface FleetPutBody {
   /** The unit's name, or '' if absent. */
   readonly name: string;
   /** The options of the unit file. Empty if absent. */
@@ -10,12 +10,12 @@ export interface PutBody {
   readonly desiredState: string;
 }
 
-export type ReadBody<T> =
+export type BodyParseResult<T> =
   | { readonly type: 'read'; readonly body: T }
   /** `why` names the field. */
   | { readonly type: 'malformed'; readonly why: string };
 
-/** Only thrown within `readPutBody` and `readMetadataOps`, which catch it. */
+/** Only thrown within `parseFleetPutBody` and `parseFleetMetadataOps`, which catch it. */
 class Malformed extends Error {}
 
 /**
@@ -23,7 +23,7 @@ class Malformed extends Error {}
  * means absent. Removes spaces around names and values, which systemd ignores, so that the hash
  * matches the stored text.
  */
-export function readPutBody(json: unknown): ReadBody<PutBody> {
+export function parseFleetPutBody(json: unknown): BodyParseResult<FleetPutBody> {
   return orMalformed(() => {
     const body = json === null ? {} : objectOf(json, 'the body');
     return {
@@ -45,7 +45,7 @@ export interface MetadataOpBody {
  * Reads the body of a PATCH request. A value is a string, as in fleet's documentation, or an object
  * such as `{"value":"x"}`, as in fleet's code.
  */
-export function readMetadataOps(json: unknown): ReadBody<readonly MetadataOpBody[]> {
+export function parseFleetMetadataOps(json: unknown): BodyParseResult<readonly MetadataOpBody[]> {
   return orMalformed(() =>
     listOf(json, 'the body').map((item, i) => {
       const at = `[${i}]`;
@@ -78,7 +78,7 @@ function trimmed(text: string): string {
   return text.replace(/^[ \t]+/, '').replace(/[ \t]+$/, '');
 }
 
-function orMalformed<T>(read: () => T): ReadBody<T> {
+function orMalformed<T>(read: () => T): BodyParseResult<T> {
   try {
     return { type: 'read', body: read() };
   } catch (error) {

@@ -10,8 +10,8 @@ import type {
 } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import {
-  doesAnswer,
-  holders,
+  isStateForAssignment,
+  currentHolders,
   recordsInSnapshot,
   recordsOfDetail,
 } from '../render/current-state.ts';
@@ -23,7 +23,7 @@ import type { RowKey } from './page-token.ts';
  * One item of a listing, not yet rendered. Rows outlive their snapshot, so they hold its immutable
  * records and not its maps, which change.
  */
-export type Row = UnitRow | StateRow | MachineRow;
+export type ListingRow = UnitRow | StateRow | MachineRow;
 
 export interface UnitRow {
   readonly type: 'unit';
@@ -48,7 +48,7 @@ export interface MachineRow {
 }
 
 /** Selects states by exact unit name and machine id. Null matches all. */
-export interface StateFilter {
+interface StateFilter {
   readonly unit: string | null;
   readonly machine: string | null;
 }
@@ -98,8 +98,8 @@ export function unitRowOf(detail: UnitDetail): UnitRow {
  */
 export function stateRowOf(detail: UnitDetail): StateRow | null {
   const records = recordsOfDetail(detail);
-  const current = holders(records)
-    .filter((each) => doesAnswer(records.states.get(each.machine), each))
+  const current = currentHolders(records)
+    .filter((each) => isStateForAssignment(records.states.get(each.machine), each))
     .map(({ machine }) => machine)
     .sort()[0];
   const machine = current ?? [...records.states.keys()].sort()[0];
@@ -107,7 +107,7 @@ export function stateRowOf(detail: UnitDetail): StateRow | null {
   return state === undefined ? null : { type: 'state', state };
 }
 
-export function keyOf(row: Row): RowKey {
+export function rowKeyOf(row: ListingRow): RowKey {
   switch (row.type) {
     case 'unit':
       return { name: row.unit.name, machine: '' };
@@ -119,18 +119,18 @@ export function keyOf(row: Row): RowKey {
 }
 
 /** Compares by code unit, so that the order does not depend on the locale. */
-export function compareKeys(a: RowKey, b: RowKey): number {
+export function compareRowKeys(a: RowKey, b: RowKey): number {
   if (a.name !== b.name) return a.name < b.name ? -1 : 1;
   if (a.machine !== b.machine) return a.machine < b.machine ? -1 : 1;
   return 0;
 }
 
-export function renderRow(row: Row): FleetUnit | FleetUnitState | FleetMachine {
+export function renderFleetRow(row: ListingRow): FleetUnit | FleetUnitState | FleetMachine {
   switch (row.type) {
     case 'unit':
-      return renderUnit(row);
+      return renderFleetUnit(row);
     case 'state':
-      return renderState(row);
+      return renderFleetState(row);
     case 'machine':
       return renderMachine(row);
   }
@@ -140,7 +140,7 @@ export function renderRow(row: Row): FleetUnit | FleetUnitState | FleetMachine {
  * Renders a unit for a list. In a response for this unit alone, `currentState` is omitted for a
  * global unit, because it has one on each machine.
  */
-export function renderUnit({ unit, file, currentState, machine }: UnitRow): FleetUnit {
+export function renderFleetUnit({ unit, file, currentState, machine }: UnitRow): FleetUnit {
   const options = parseIfValid(file)?.options ?? [];
   return {
     currentState,
@@ -151,7 +151,7 @@ export function renderUnit({ unit, file, currentState, machine }: UnitRow): Flee
   };
 }
 
-export function renderState({ state }: StateRow): FleetUnitState {
+export function renderFleetState({ state }: StateRow): FleetUnitState {
   const { hash, machine, unit, activeState, loadState, subState } = state;
   return {
     ...(hash.length < 7 ? {} : { hash }),
@@ -175,7 +175,7 @@ function renderMachine({ machine, metadata }: MachineRow): FleetMachine {
 function unitRow(records: UnitRecords, file: string | null): UnitRow {
   const { unit } = records;
   const isGlobal = factsOf(unit.name, file).isGlobal;
-  const machines = isGlobal ? [] : holders(records).map(({ machine }) => machine);
+  const machines = isGlobal ? [] : currentHolders(records).map(({ machine }) => machine);
   return {
     type: 'unit',
     unit,
@@ -186,8 +186,8 @@ function unitRow(records: UnitRecords, file: string | null): UnitRow {
   };
 }
 
-function inOrder<T extends Row>(rows: T[]): T[] {
-  return rows.sort((a, b) => compareKeys(keyOf(a), keyOf(b)));
+function inOrder<T extends ListingRow>(rows: T[]): T[] {
+  return rows.sort((a, b) => compareRowKeys(rowKeyOf(a), rowKeyOf(b)));
 }
 
 /** The JSON bodies of fleet's API. Empty fields are omitted. */
@@ -198,7 +198,7 @@ interface FleetOption {
   readonly value: string;
 }
 
-export interface FleetUnit {
+interface FleetUnit {
   readonly currentState?: DesiredState;
   readonly desiredState: DesiredState;
   readonly machineID?: string;
@@ -206,7 +206,7 @@ export interface FleetUnit {
   readonly options?: readonly FleetOption[];
 }
 
-export interface FleetUnitState {
+interface FleetUnitState {
   /** SHA-1 in hex. fleetctl shortens it to 7 digits and crashes if there are fewer. */
   readonly hash?: string;
   readonly machineID: string;
@@ -216,7 +216,7 @@ export interface FleetUnitState {
   readonly systemdSubState: string;
 }
 
-export interface FleetMachine {
+interface FleetMachine {
   readonly id: string;
   readonly metadata?: Metadata;
   readonly primaryIP?: string;

@@ -12,13 +12,13 @@ const maxPathLength = 1000;
 const maxStrangersPerMinute = 600;
 
 /** Adds fields to the audit line of a request. They must not contain secrets. */
-export function noteForAudit(req: IncomingMessage, fields: object): void {
+export function addAuditFields(req: IncomingMessage, fields: object): void {
   notes.set(req, { ...notes.get(req), ...fields });
 }
 
-export function noteUnits(req: IncomingMessage, names: readonly string[]): void {
+export function addAuditUnits(req: IncomingMessage, names: readonly string[]): void {
   const more = names.length > maxUnits ? { moreUnits: names.length - maxUnits } : {};
-  noteForAudit(req, { units: names.slice(0, maxUnits), ...more });
+  addAuditFields(req, { units: names.slice(0, maxUnits), ...more });
 }
 
 interface AuditedRequest {

@@ -30,7 +30,7 @@ const readConnections = new WeakSet<Socket>();
 const certificates = new WeakMap<Socket, PeerCertificate>();
 
 /** Marks a connection that came through the socket for readers. */
-export function markAsReader(socket: Socket): void {
+export function markReadOnlySocket(socket: Socket): void {
   readConnections.add(socket);
 }
 
@@ -101,7 +101,7 @@ function readCertificate(x509: X509Certificate): PeerCertificate {
  * @param hostname - this machine's name, for clients on a unix socket
  * @param at - now, in ms since the epoch
  */
-export function originOf(req: IncomingMessage, hostname: string, at: number): Origin {
+export function requestOrigin(req: IncomingMessage, hostname: string, at: number): Origin {
   const { socket } = req;
   const host = socket.remoteAddress ?? hostname;
   const name = socket instanceof TLSSocket ? socket.getPeerCertificate().subject?.CN : undefined;

@@ -12,8 +12,8 @@ import type {
 } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
 import type { KeptFileStore, ServerSurvey, TurnPlan } from '@muster/core/recovery';
-import { originOf } from './caller.ts';
-import type { Exchange } from './exchange.ts';
+import { requestOrigin } from './caller.ts';
+import type { HttpExchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
 
 /** Reports the health of the servers and of the members of etcd. */
@@ -77,7 +77,7 @@ export interface ApiContext extends PeerContext {
 }
 
 /** The parts that a function needs to change the cluster for one request. */
-export interface Writer {
+export interface WriteContext {
   readonly units: UnitRegistry;
   readonly clock: Clock;
   /** The sender of the request. */
@@ -87,9 +87,18 @@ export interface Writer {
 }
 
 /** A write context that can check a change against the scheduler's rules first. */
-export type PlanningWriter = Writer & { readonly explainer: Explainer };
+export type PlanningWriteContext = WriteContext & { readonly explainer: Explainer };
 
-export function writerOf({ req, signal }: Exchange, context: ApiContext): PlanningWriter {
+export function writeContextOf(
+  { req, signal }: HttpExchange,
+  context: ApiContext,
+): PlanningWriteContext {
   const { units, explainer, self, clock } = context;
-  return { units, explainer, clock, signal, origin: originOf(req, self.hostname, clock.now()) };
+  return {
+    units,
+    explainer,
+    clock,
+    signal,
+    origin: requestOrigin(req, self.hostname, clock.now()),
+  };
 }

@@ -9,13 +9,13 @@ import type { BodyMemoryLimit } from './request-body.ts';
 import { toJson } from './response-cache.ts';
 
 /** Counts the bytes that a project is about to store. */
-export interface Budget {
+export interface WriteBudget {
   /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
   spend(store: 'etcd' | 'files', bytes: number): void;
 }
 
 /** An HTTP request with its response, as route handlers get it. */
-export interface Exchange {
+export interface HttpExchange {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
   readonly caller: Caller;
@@ -25,7 +25,7 @@ export interface Exchange {
   /** Limits the memory for request bodies. All requests of the server share it. */
   readonly bodies: BodyMemoryLimit;
   /** The project's hourly write budget. It is set only for a deployer's request. */
-  readonly budget?: Budget;
+  readonly budget?: WriteBudget;
   /** Aborts when the client disconnects before the response is complete, or the server closes. */
   readonly signal: AbortSignal;
 }
@@ -47,14 +47,14 @@ export function sendJsonText(res: ServerResponse, status: number, text: Buffer):
  * @param head - `follow`: the body may never end, so it ends when the client closes its side
  */
 export async function sendStream(
-  { req, res, signal }: Exchange,
+  { req, res, signal }: HttpExchange,
   pieces: AsyncIterable<Uint8Array>,
   head: { readonly status: number; readonly contentType: string; readonly follow: boolean },
 ): Promise<void> {
   const start = (): void => {
     if (!res.headersSent) startStream(req, res, head.status, { 'Content-Type': head.contentType });
   };
-  if (head.follow) endWithClient(req, res);
+  if (head.follow) endStreamOnClientClose(req, res);
   for await (const piece of pieces) {
     if (req.method === 'HEAD') break;
     if (piece.length === 0 && !head.follow) continue;
@@ -85,7 +85,7 @@ export function startStream(
  * Ends a stream when the client closes its side of the connection. Node does not do this by itself,
  * because the server allows half-open connections.
  */
-export function endWithClient({ socket }: IncomingMessage, res: ServerResponse): void {
+export function endStreamOnClientClose({ socket }: IncomingMessage, res: ServerResponse): void {
   const end = (): void => void res.destroy();
   if (socket.readableEnded) return end();
   socket.once('end', end);
@@ -102,7 +102,7 @@ export function sendError(
   if (error instanceof HttpError) {
     for (const [name, value] of Object.entries(error.headers)) res.setHeader(name, value);
   }
-  sendJson(res, statusOf(error).status, bodyOf(error));
+  sendJson(res, httpStatusOfError(error).status, bodyOf(error));
 }
 
 function errorBody(error: unknown): ErrorBody {
@@ -112,7 +112,7 @@ function errorBody(error: unknown): ErrorBody {
     ...(error instanceof UnitsRefusedError ? { units: error.units.map(renderProblem) } : {}),
     ...(error instanceof HistoryCompactedError ? { oldest: error.oldest } : {}),
   };
-  return { error: { code: statusOf(error).code, message, ...more } };
+  return { error: { code: httpStatusOfError(error).code, message, ...more } };
 }
 
 function renderProblem({ name, code, message, reason, line, rule }: UnitProblem) {
@@ -120,7 +120,7 @@ function renderProblem({ name, code, message, reason, line, rule }: UnitProblem)
 }
 
 /** The HTTP status and the error code for an exception. Unexpected exceptions become 500. */
-export function statusOf(error: unknown): { status: number; code: string } {
+export function httpStatusOfError(error: unknown): { status: number; code: string } {
   if (error instanceof HttpError) return { status: error.status, code: error.code };
   if (!(error instanceof MusterError)) return { status: 500, code: 'internal' };
   const { code } = error;

@@ -3,13 +3,13 @@ import type { RequestListener, Server as HttpServer, ServerResponse } from 'node
 import type { Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { ErrorBody } from '@muster/protocol';
-import { hasBinaryBody, isTransfer } from './transfer.ts';
+import { hasBinaryBody, isBinaryTransfer } from './transfer.ts';
 
 /**
  * Answers malformed HTTP requests with the same JSON errors as other failed requests. Node would
  * answer some of them with an empty body and only close the connection of others.
  */
-export function answerMalformedRequests(
+export function handleMalformedRequests(
   server: HttpServer | HttpsServer,
   handle: RequestListener,
 ): void {
@@ -21,7 +21,7 @@ export function answerMalformedRequests(
   server.on('clientError', (error: NodeJS.ErrnoException, socket: Duplex) => {
     const status = statusOf(error.code);
     const req = responses.get(socket)?.req;
-    if (status === 408 && req !== undefined && isTransfer(req)) return;
+    if (status === 408 && req !== undefined && isBinaryTransfer(req)) return;
     // The client would take a second response for a part of the first one.
     const canRespond = socket.writable && responses.get(socket)?.headersSent !== true;
     if (status === null || !canRespond) socket.destroy(error);

@@ -9,9 +9,9 @@ import type { AccessRegistry, HolderView, Machine, MachineRole, UnitRegistry } f
 import { shorten } from '@muster/protocol/schemas/quoted';
 import { machineName } from '@muster/trust';
 import { sendStream } from './exchange.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpExchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
-import { onWorker } from './permission.ts';
+import { workerRefusalMessage } from './permission.ts';
 
 /** A CA, a certificate and its key as PEM texts, not as file names. */
 export interface TlsMaterial {
@@ -28,7 +28,7 @@ export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 export interface PeerContext {
   readonly peers: Peers;
   readonly access?: { readonly role: MachineRole } | undefined;
-  /** The confined project on whose behalf other machines are called. See `confinedContext`. */
+  /** The confined project on whose behalf other machines are called. See `projectScopedContext`. */
   readonly confinedTo?: string;
 }
 
@@ -71,12 +71,12 @@ export function createPeers(
     const target = { endpoint: apiUrl, isPeer: true, user: 'musterd' };
     // A machine must not make this one call its own socket, or a list of addresses.
     if (!/^https?:\/\/[^,]+$/.test(apiUrl) || !URL.canParse(apiUrl)) {
-      throw peerUnreachable(`machine ${machine} has no valid URL`);
+      throw peerUnreachableError(`machine ${machine} has no valid URL`);
     }
     if (tls === null) return createApiClient(target);
     if (access === undefined) return createApiClient({ ...target, tls });
     if (!apiUrl.startsWith('https://')) {
-      throw peerUnreachable(`machine ${machine} has no TLS: run "musterctl join" there`);
+      throw peerUnreachableError(`machine ${machine} has no TLS: run "musterctl join" there`);
     }
     const view = await access.registry.follow();
     const servername = machineName(machine);
@@ -118,7 +118,7 @@ export async function getFromPeer(
   { peers, access, confinedTo }: PeerContext,
   { machine, apiUrl, path, ...call }: PeerRequest,
 ): Promise<PeerResponse> {
-  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', onWorker);
+  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', workerRefusalMessage);
   const peer = await peers(machine, apiUrl);
   const url = new URL(path, 'http://localhost');
   if (confinedTo !== undefined) url.searchParams.set('confined', confinedTo);
@@ -129,7 +129,10 @@ export async function getFromPeer(
   } catch (error) {
     let cause = error;
     while (cause instanceof UnreachableError) cause = cause.cause;
-    throw peerUnreachable(`the machine at ${apiUrl} does not answer: ${messageOf(cause)}`, cause);
+    throw peerUnreachableError(
+      `the machine at ${apiUrl} does not answer: ${messageOf(cause)}`,
+      cause,
+    );
   }
 }
 
@@ -145,11 +148,11 @@ async function* bodyOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
 
 /** Answers a request with the response of another machine to a GET request for `path`. */
 export async function proxyToPeer(
-  exchange: Exchange,
+  exchange: HttpExchange,
   context: PeerContext & { readonly units: UnitRegistry },
   { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
 ): Promise<void> {
-  const apiUrl = await findApi(machine, context.units);
+  const apiUrl = await findPeerApiUrl(machine, context.units);
   const { body, ...head } = await getFromPeer(context, {
     machine,
     apiUrl,
@@ -159,7 +162,7 @@ export async function proxyToPeer(
   await sendStream(exchange, body, { ...head, follow });
 }
 
-export function peerUnreachable(message: string, cause?: unknown): HttpError {
+export function peerUnreachableError(message: string, cause?: unknown): HttpError {
   return new HttpError(502, 'machine-unreachable', message, { cause });
 }
 
@@ -167,11 +170,11 @@ export function peerUnreachable(message: string, cause?: unknown): HttpError {
  * Returns the URL of another machine's API.
  * @throws {HttpError} 502 when the machine is not present or has published no URL
  */
-export async function findApi(id: string, registry: UnitRegistry): Promise<string> {
+export async function findPeerApiUrl(id: string, registry: UnitRegistry): Promise<string> {
   return apiUrlOf(id, await registry.machine(id));
 }
 
-/** Like `findApi`, for a record that has been read. */
+/** Like `findPeerApiUrl`, for a record that has been read. */
 export function apiUrlOf(id: string, machine: Machine | null): string {
   if (machine === null) {
     throw new HttpError(502, 'machine-absent', `machine ${shorten(id)} is not present`);
@@ -182,7 +185,7 @@ export function apiUrlOf(id: string, machine: Machine | null): string {
     machine.address === null
       ? 'has not found an address of its own (no default route, no machine.address)'
       : 'has no TCP listener';
-  throw peerUnreachable(
+  throw peerUnreachableError(
     `machine ${id} (${machine.hostname}) ${why}, so its API can only be reached there`,
   );
 }

@@ -39,10 +39,10 @@ export interface Permission {
   readonly changesUnits?: true;
 }
 
-export const onWorker =
+export const workerRefusalMessage =
   'this machine is a worker, and only servers do this: run it on a server, or use "musterctl login"';
 
-export function isChange(method: string, { isReadOnly }: Permission): boolean {
+export function isMutatingRequest(method: string, { isReadOnly }: Permission): boolean {
   return method !== 'GET' && method !== 'HEAD' && isReadOnly !== true;
 }
 
@@ -60,20 +60,20 @@ export function whyForbidden(
   const isWorker = machineRole === 'worker';
   if (permission.isForRecovery === true && role === 'server') return null;
   if (permission.isForMachines === true) {
-    if (role === 'worker' || role === 'server') return isWorker ? onWorker : null;
+    if (role === 'worker' || role === 'server') return isWorker ? workerRefusalMessage : null;
     return 'only machines get this, with their own certificate; it is shown to nobody else';
   }
   const isNamed =
     role === 'deployer' ? isForDeployers(permission) : role !== null && roles.includes(role);
   if (roles === 'anybody' || role === 'admin' || isNamed) {
     if (permission.worksOnWorkers === true) return null;
-    return isWorker && isChange(method, permission) ? onWorker : null;
+    return isWorker && isMutatingRequest(method, permission) ? workerRefusalMessage : null;
   }
   if (role === null) {
     return 'this needs a valid certificate of this cluster; "musterctl login" gets one with a token';
   }
   if (role === 'deployer') return `${name} acts as a deployer, and this needs an admin`;
   if (certificate !== null) return `${name} is a ${role}, and this needs an admin's certificate`;
-  if (isWorker) return onWorker;
+  if (isWorker) return workerRefusalMessage;
   return 'this socket is for readers, and this needs an admin: be root, or in the group muster';
 }

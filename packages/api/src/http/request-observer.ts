@@ -17,7 +17,7 @@ interface ObservedRequest {
   readonly route: string;
 }
 
-export function observe(
+export function observeRequest(
   observer: ApiObserver | undefined,
   { req, res, route }: { req: IncomingMessage; res: ServerResponse; route: string },
 ): void {

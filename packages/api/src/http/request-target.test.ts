@@ -1,4 +1,4 @@
-import { splitTarget } from './request-target.ts';
+import { splitPathAndQuery } from './request-target.ts';
 
 test.each([
   ['/v1/units', '/v1/units', ''],
@@ -14,5 +14,5 @@ test.each([
   ['*', '*', ''],
   ['', '/', ''],
 ])('%s', (target, path, search) => {
-  expect(splitTarget(target)).toEqual({ path, search });
+  expect(splitPathAndQuery(target)).toEqual({ path, search });
 });

@@ -11,7 +11,7 @@ export interface RequestTarget {
  * is ignored.
  * @see RFC 9112, 3.2.2
  */
-export function splitTarget(target: string): RequestTarget {
+export function splitPathAndQuery(target: string): RequestTarget {
   const local = target.replace(/^https?:\/\/[^/?#]*/i, '');
   const [path = '', search = ''] = local.split(/\?(.*)/s, 2);
   return { path: path === '' ? '/' : path, search };

@@ -1,9 +1,9 @@
 import type { ClusterSnapshot } from '@muster/core';
-import type { Writer } from './context.ts';
+import type { WriteContext } from './context.ts';
 import { HttpError } from './http-error.ts';
 
 /** How long a request waits for the cluster view to reach a revision that it knows of. */
-export const catchUpMs = 5000;
+export const viewCatchUpMs = 5000;
 /** The pause after a conflict, in which the cluster view receives the other client's write. */
 export const conflictPauseMs = 100;
 
@@ -27,7 +27,7 @@ export async function retryOnConflict<T>(
  * @throws {HttpError} 409 with `message` if all attempts had a conflict
  */
 export async function retryWithSnapshot<T>(
-  { units, clock, signal }: Writer,
+  { units, clock, signal }: WriteContext,
   message: string,
   attempt: (snapshot: ClusterSnapshot) => Promise<T | null>,
   maxAttempts?: number,

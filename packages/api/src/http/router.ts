@@ -1,9 +1,9 @@
 import { InvalidInputError } from '@muster/core';
 import { quoted, shorten } from '@muster/protocol/schemas/quoted';
-import type { Exchange } from './exchange.ts';
+import type { HttpExchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
 
-type Handler = (exchange: Exchange) => Promise<void>;
+type Handler = (exchange: HttpExchange) => Promise<void>;
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH';
 
 export interface Route {
@@ -12,7 +12,7 @@ export interface Route {
   readonly methods: Readonly<Partial<Record<Method, Handler>>>;
 }
 
-export interface RouteMatch {
+interface RouteMatch {
   readonly handler: Handler;
   readonly params: Readonly<Record<string, string>>;
 }
@@ -43,7 +43,7 @@ export function matchRoute(routes: readonly Route[], method: string, path: strin
 }
 
 /** Returns the pattern of the first route that matches the path, or null. */
-export function patternOf(routes: readonly Route[], path: string): string | null {
+export function routePatternOf(routes: readonly Route[], path: string): string | null {
   const segments = path.split('/');
   const found = routes.find((route) => matches(route.path.split('/'), segments));
   return found?.path ?? null;
@@ -67,6 +67,6 @@ function decode(segment: string): string {
 /** With this type the compiler compares handlers with the operations that describe them. */
 export type HandlersOf<Operations> = {
   readonly [Path in keyof Operations]: {
-    readonly [Method in keyof Operations[Path]]: (exchange: Exchange) => Promise<void>;
+    readonly [Method in keyof Operations[Path]]: (exchange: HttpExchange) => Promise<void>;
   };
 };

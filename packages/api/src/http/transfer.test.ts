@@ -4,7 +4,7 @@ import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { ListenerSet } from '../listen/listener-set.ts';
 import { BodyMemoryLimit } from './request-body.ts';
-import { binaryType, Transfer } from './transfer.ts';
+import { binaryContentType, BinaryTransfer } from './transfer.ts';
 
 test('a transfer outlasts the time limit for a whole request, and no other request does', async () => {
   const listeners = new ListenerSet({
@@ -15,8 +15,8 @@ test('a transfer outlasts the time limit for a whole request, and no other reque
       const caller = { name: 'test', role: 'admin', certificate: null } as const;
       const rest = { params: {}, query: new URLSearchParams(), bodies: new BodyMemoryLimit() };
       const exchange = { req, res, caller, ...rest, signal: new AbortController().signal };
-      const echo = async (transfer: Transfer) => transfer.send([await transfer.take(4)]);
-      Transfer.run(exchange, realClock(), echo).catch(() => res.destroy());
+      const echo = async (transfer: BinaryTransfer) => transfer.send([await transfer.take(4)]);
+      BinaryTransfer.run(exchange, realClock(), echo).catch(() => res.destroy());
     },
   });
   const options = { tls: null, insecure: true, socketMode: 0o600, socketGroup: '', inherited: [] };
@@ -25,7 +25,7 @@ test('a transfer outlasts the time limit for a whole request, and no other reque
     const socket = connect({ host: '127.0.0.1', port: Number(bound.split(':').at(-1)) });
     await once(socket, 'connect');
     socket.write(
-      `PUT ${path} HTTP/1.0\r\nContent-Type: ${binaryType}\r\nContent-Length: 4\r\n\r\nsl`,
+      `PUT ${path} HTTP/1.0\r\nContent-Type: ${binaryContentType}\r\nContent-Length: 4\r\n\r\nsl`,
     );
     return socket;
   };

@@ -2,10 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import { InvalidInputError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { sendStream } from './exchange.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpExchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
 
-export const binaryType = 'application/octet-stream';
+export const binaryContentType = 'application/octet-stream';
 
 const tickMs = 2000;
 /** A client that neither sends nor reads for this long is dropped. */
@@ -14,38 +14,38 @@ const stallMs = 60_000;
 const transfers = new WeakSet<IncomingMessage>();
 
 /** Whether a request is a `BinaryTransfer`, and so exempt from the server's request timeout. */
-export function isTransfer(req: IncomingMessage): boolean {
+export function isBinaryTransfer(req: IncomingMessage): boolean {
   return transfers.has(req);
 }
 
 /** For a binary body the handler sends `100 Continue`, so that a refused client uploads nothing. */
 export function hasBinaryBody({ headers }: IncomingMessage): boolean {
-  return headers['content-type'] === binaryType;
+  return headers['content-type'] === binaryContentType;
 }
 
 /**
  * A request whose body or response may be of any size and take any time. Until the response begins,
  * the client gets `102 Processing` every few seconds, so that it can detect a dead server.
  */
-export class Transfer {
-  readonly #exchange: Exchange;
+export class BinaryTransfer {
+  readonly #exchange: HttpExchange;
   readonly #clock: Clock;
   #body: AsyncIterator<unknown> | null = null;
   #unread: Buffer = Buffer.alloc(0);
   /** When the server began to wait for the client, in boot-clock ms. Null if it is not waiting. */
   #waitingSince: number | null = null;
 
-  private constructor(exchange: Exchange, clock: Clock) {
+  private constructor(exchange: HttpExchange, clock: Clock) {
     this.#exchange = exchange;
     this.#clock = clock;
   }
 
   static async run(
-    exchange: Exchange,
+    exchange: HttpExchange,
     clock: Clock,
-    answer: (transfer: Transfer) => Promise<void>,
+    answer: (transfer: BinaryTransfer) => Promise<void>,
   ): Promise<void> {
-    const transfer = new Transfer(exchange, clock);
+    const transfer = new BinaryTransfer(exchange, clock);
     const done = new AbortController();
     transfers.add(exchange.req);
     void transfer.#watch(done.signal);
@@ -87,7 +87,7 @@ export class Transfer {
 
   /** Answers with these bytes, no faster than the client reads them. */
   send(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
-    const head = { status: 200, contentType: binaryType, follow: false };
+    const head = { status: 200, contentType: binaryContentType, follow: false };
     return sendStream(this.#exchange, this.#timed(chunks), head);
   }
 
@@ -123,7 +123,7 @@ export class Transfer {
   #openBody(): AsyncIterator<unknown> {
     const { req, res } = this.#exchange;
     if (!hasBinaryBody(req)) {
-      throw new HttpError(415, 'content-type', `Content-Type must be ${binaryType}`);
+      throw new HttpError(415, 'content-type', `Content-Type must be ${binaryContentType}`);
     }
     if (req.headers.expect !== undefined && req.httpVersion === '1.1') res.writeContinue();
     return req.iterator({ destroyOnReturn: false });

@@ -11,8 +11,8 @@ import { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { RunChannel, runProtocol } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
-import type { Exchange } from './exchange.ts';
-import { splitTarget } from './request-target.ts';
+import type { HttpExchange } from './exchange.ts';
+import { splitPathAndQuery } from './request-target.ts';
 
 const upgrades = new WeakSet<IncomingMessage>();
 
@@ -21,11 +21,14 @@ export const upgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
   if (method !== 'POST' || headers.upgrade !== runProtocol) return false;
-  return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitTarget(url).path);
+  return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitPathAndQuery(url).path);
 }
 
 /** Passes the upgrade requests of `musterctl run` to the normal handler, with a response object. */
-export function answerUpgrades(server: HttpServer | HttpsServer, handle: RequestListener): void {
+export function handleHttpUpgrades(
+  server: HttpServer | HttpsServer,
+  handle: RequestListener,
+): void {
   server.on('upgrade', (req: IncomingMessage, _: unknown, rest: Buffer) => {
     const { socket } = req;
     socket.on('error', () => undefined).setTimeout(0);
@@ -73,7 +76,7 @@ export function assertUpgrade(req: IncomingMessage): void {
 }
 
 /** Completes the upgrade. The response stays open, so that a closing server cuts the connection. */
-export function switchToFrames({ req, res }: Exchange): RunChannel {
+export function upgradeToRunChannel({ req, res }: HttpExchange): RunChannel {
   res.writeHead(101, { Connection: 'Upgrade', Upgrade: runProtocol }).flushHeaders();
   return new RunChannel(req.socket);
 }

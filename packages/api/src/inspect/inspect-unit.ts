@@ -1,9 +1,9 @@
 import { NotFoundError } from '@muster/core';
 import type { Inspector, UnitRegistry } from '@muster/core';
-import { confinedContext } from '../http/confined-context.ts';
+import { projectScopedContext } from '../http/project-scoped-context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { proxyToPeer } from '../http/peers.ts';
 import type { StreamLimit } from '../http/stream-limit.ts';
@@ -19,7 +19,7 @@ const text = 'text/plain; charset=utf-8';
 /** Answers for a unit of this machine, or forwards the request to the machine that has the unit. */
 export async function inspectUnit(
   what: 'status' | 'journal',
-  exchange: Exchange,
+  exchange: HttpExchange,
   options: InspectOptions,
 ): Promise<void> {
   const name = readUnitName(exchange.params['name'] ?? '');
@@ -27,12 +27,12 @@ export async function inspectUnit(
   const requested = exchange.query.get('machine');
   const machine =
     requested === null ? await findMachine(name, options.units) : readMachineId(requested);
-  if (machine === options.self.machineId) return inspectHere(what, exchange, options);
+  if (machine === options.self.machineId) return inspectLocalUnit(what, exchange, options);
 
   const search = new URLSearchParams(exchange.query);
   search.delete('machine');
   const path = `/v1/local/units/${encodeURIComponent(name)}/${what}?${search.toString()}`;
-  await proxyToPeer(exchange, confinedContext(options, exchange), {
+  await proxyToPeer(exchange, projectScopedContext(options, exchange), {
     machine,
     path,
     follow: query.follow,
@@ -40,12 +40,12 @@ export async function inspectUnit(
 }
 
 /** Answers from the systemd of this machine, also for units that muster does not manage. */
-export async function inspectHere(
+export async function inspectLocalUnit(
   what: 'status' | 'journal',
-  exchange: Exchange,
+  exchange: HttpExchange,
   options: InspectOptions,
 ): Promise<void> {
-  const { inspector, journals } = confinedContext(options, exchange);
+  const { inspector, journals } = projectScopedContext(options, exchange);
   const name = readUnitName(exchange.params['name'] ?? '');
   const query = readJournalQuery(exchange.query);
   if (what === 'status') {

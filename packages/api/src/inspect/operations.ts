@@ -1,11 +1,11 @@
 import * as Type from '@sinclair/typebox';
-import { machineUseAnswer } from '@muster/protocol/schemas/machine-answers';
+import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
 import { inspectQuery, journalQuery } from '@muster/protocol/schemas/queries';
 import type { Operations } from '../v1/openapi.ts';
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
 const inspection = {
-  answers: { 200: Type.String() },
+  responses: { 200: Type.String() },
   contentType: 'text/plain; charset=utf-8',
   errors: ['systemd-unavailable', 'systemd-refused'],
 } as const;
@@ -19,7 +19,7 @@ export const inspectOperations = {
     GET: {
       roles: ['reader'],
       summary: 'What the units of a machine use now.',
-      answers: { 200: machineUseAnswer },
+      responses: { 200: machineUsageResponse },
       errors: remote,
     },
   },
@@ -62,7 +62,7 @@ export const inspectOperations = {
     GET: {
       roles: ['server'],
       summary: 'What the units of this machine use now. For other daemons.',
-      answers: { 200: machineUseAnswer },
+      responses: { 200: machineUsageResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],
     },

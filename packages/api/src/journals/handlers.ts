@@ -2,11 +2,11 @@ import { setMaxListeners } from 'node:events';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalPosition, JournalRequest } from '@muster/protocol';
 import { journalRequest } from '@muster/protocol/schemas/journal-schemas';
-import { ownsName, wasOn } from '../access/deployer-rights.ts';
-import { confinedContext } from '../http/confined-context.ts';
+import { projectOwnsUnitName, wasUnitOnMachine } from '../access/deployer-rights.ts';
+import { projectScopedContext } from '../http/project-scoped-context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
@@ -30,10 +30,10 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
         const request =
           project === undefined
             ? asked
-            : ownJournal((await context.units.cluster()).snapshot(), project, asked);
+            : narrowToProject((await context.units.cluster()).snapshot(), project, asked);
         await merged.run(() =>
           sendLines(exchange, clock, (signal) =>
-            mergedJournal(confinedContext(context, exchange), request, signal),
+            mergedJournal(projectScopedContext(context, exchange), request, signal),
           ),
         );
       },
@@ -42,7 +42,7 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
       GET: (exchange) =>
         parts.run(() =>
           sendLines(exchange, clock, (signal) =>
-            localJournal(confinedContext(context, exchange), exchange.query, signal),
+            localJournal(projectScopedContext(context, exchange), exchange.query, signal),
           ),
         ),
     },
@@ -54,7 +54,7 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
  * @param open - yields only whole lines. Its signal aborts when the response ends, for any reason.
  */
 async function sendLines(
-  exchange: Exchange,
+  exchange: HttpExchange,
   clock: Clock,
   open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
 ): Promise<void> {
@@ -80,7 +80,7 @@ async function sendLines(
  * Narrows a deployer's request to its project. The positions of a resumed journal name units, too.
  * Units of other projects are dropped and not refused, because a unit may have been destroyed since.
  */
-export function ownJournal(
+function narrowToProject(
   snapshot: ClusterSnapshot,
   project: string,
   request: JournalRequest,
@@ -93,7 +93,9 @@ export function ownJournal(
   const positions = resume.positions.flatMap((position) => {
     const narrow = (part: JournalPosition['added']): JournalPosition['added'] => {
       const units = (part?.units ?? []).filter(
-        (unit) => ownsName(snapshot, project, unit) && wasOn(snapshot, unit, position.machine),
+        (unit) =>
+          projectOwnsUnitName(snapshot, project, unit) &&
+          wasUnitOnMachine(snapshot, unit, position.machine),
       );
       return part === null || units.length === 0 ? null : { ...part, units };
     };

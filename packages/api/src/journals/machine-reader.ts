@@ -2,19 +2,19 @@ import { messageOf, MusterError } from '@muster/core';
 import { positionAfter } from '@muster/protocol';
 import type { JournalEntry, JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
-import { askMachine } from './ask-machine.ts';
-import type { Stays } from './sources.ts';
+import { readMachineJournal } from './read-machine-journal.ts';
+import type { UnitDepartureTimes } from './sources.ts';
 
 const retryMs = 1000;
 /** A longer retry interval, because an older musterd writes each refusal to its audit log. */
 const tooOldRetryMs = 30_000;
 
-export interface SizedLine {
+export interface SizedJournalLine {
   readonly line: JournalLine;
   readonly size: number;
 }
 
-export interface Reading {
+export interface JournalReadContext {
   readonly context: ApiContext;
   readonly request: JournalRequest;
   /** When the client first asked, in ms since the epoch. */
@@ -23,9 +23,9 @@ export interface Reading {
 }
 
 /** Reads one machine's part of a merged journal, with one journalctl at a time. */
-export class MachineReader {
+export class MachineJournalReader {
   readonly machine: string;
-  readonly #reading: Reading;
+  readonly #reading: JournalReadContext;
   /**
    * When each unit left the machine. Destroyed units remain, because their last lines come late.
    */
@@ -37,7 +37,11 @@ export class MachineReader {
   /** How far the machine's clock is ahead of this server's. */
   #aheadMs = 0;
 
-  constructor(reading: Reading, machine: string, position: JournalPosition | null = null) {
+  constructor(
+    reading: JournalReadContext,
+    machine: string,
+    position: JournalPosition | null = null,
+  ) {
     this.#reading = reading;
     this.machine = machine;
     this.#position = position;
@@ -45,7 +49,7 @@ export class MachineReader {
     reading.signal.addEventListener('abort', () => this.#attempt.abort());
   }
 
-  update(stays: Stays): void {
+  update(stays: UnitDepartureTimes): void {
     const known = this.#stays.size;
     for (const [unit, leftAt] of this.#stays) {
       this.#stays.set(unit, leftAt ?? Math.floor(this.#reading.context.clock.now()));
@@ -54,7 +58,7 @@ export class MachineReader {
     if (this.#stays.size > known) this.#attempt.abort();
   }
 
-  async *past(): AsyncGenerator<SizedLine> {
+  async *past(): AsyncGenerator<SizedJournalLine> {
     const { lines = 10 } = this.#reading.request;
     try {
       yield* this.#begin(lines, this.#reading.signal);
@@ -64,7 +68,7 @@ export class MachineReader {
   }
 
   /** Yields new entries until the request ends, and retries after each failure. */
-  async *follow(): AsyncGenerator<SizedLine> {
+  async *follow(): AsyncGenerator<SizedJournalLine> {
     while (!this.#reading.signal.aborted) {
       this.#attempt = new AbortController();
       const { signal } = this.#attempt;
@@ -82,7 +86,7 @@ export class MachineReader {
   async *#begin(
     lines: number | null,
     signal: AbortSignal,
-  ): AsyncGenerator<SizedLine, JournalPosition> {
+  ): AsyncGenerator<SizedJournalLine, JournalPosition> {
     const { request, beganAt } = this.#reading;
     const units = [...this.#stays.keys()];
     const query = { lines: String(lines ?? 'all'), since: request.since, until: request.until };
@@ -106,7 +110,7 @@ export class MachineReader {
    * Follows the journal from a position. A new unit may have logged before this server learnt of
    * it, so new units are first read alone up to the cursor, and only then with the others.
    */
-  async *#goOn(position: JournalPosition, signal: AbortSignal): AsyncGenerator<SizedLine> {
+  async *#goOn(position: JournalPosition, signal: AbortSignal): AsyncGenerator<SizedJournalLine> {
     const { followed, from } = position;
     const known = new Set(followed.units);
     const units = [...this.#stays.keys()].filter((unit) => !known.has(unit));
@@ -133,19 +137,19 @@ export class MachineReader {
     units: readonly string[],
     query: Readonly<Record<string, string | undefined>>,
     signal: AbortSignal,
-  ): AsyncGenerator<SizedLine> {
+  ): AsyncGenerator<SizedJournalLine> {
     const { machine } = this;
     const { context, request } = this.#reading;
     const search = new URLSearchParams({ units: units.join(' ') });
     for (const [name, value] of Object.entries({ ...query, grep: request.grep })) {
       if (value !== undefined) search.set(name, value);
     }
-    for await (const { line, size } of askMachine(context, { machine, search, signal })) {
+    for await (const { line, size } of readMachineJournal(context, { machine, search, signal })) {
       if (line.type === 'clock') this.#aheadMs = line.now - context.clock.now();
       else this.#failure = null;
       if (line.type === 'too-large') {
         const why = { code: 'entry-too-large', message: 'an entry of more than 1 MB is left out' };
-        yield { line: missingLine(machine, this.#stays, why), size };
+        yield { line: journalGapLine(machine, this.#stays, why), size };
       }
       if (line.type !== 'entry') continue;
       const { fields } = line;
@@ -155,19 +159,19 @@ export class MachineReader {
     }
   }
 
-  #pass(sized: SizedLine): SizedLine {
+  #pass(sized: SizedJournalLine): SizedJournalLine {
     if (sized.line.type === 'entry' && this.#position !== null) {
       this.#position = positionAfter(this.#position, sized.line);
     }
     return sized;
   }
 
-  #moveTo(position: JournalPosition): SizedLine {
+  #moveTo(position: JournalPosition): SizedJournalLine {
     this.#position = position;
     return sizedLine({ type: 'position', position });
   }
 
-  *#report(error: unknown): Generator<SizedLine> {
+  *#report(error: unknown): Generator<SizedJournalLine> {
     const isReported = this.#failure !== null;
     const code = error instanceof MusterError ? error.code : 'bad-answer';
     this.#failure = code;
@@ -176,19 +180,19 @@ export class MachineReader {
     yield sizedLine(
       code === 'invalid-input'
         ? { type: 'error', ...why }
-        : missingLine(this.machine, this.#stays, why),
+        : journalGapLine(this.machine, this.#stays, why),
     );
   }
 }
 
-function sizedLine(line: JournalLine): SizedLine {
+function sizedLine(line: JournalLine): SizedJournalLine {
   return { line, size: JSON.stringify(line).length };
 }
 
 /** Builds the line that reports a gap. It names the machine's units, or else the last to leave. */
-export function missingLine(
+export function journalGapLine(
   machine: string,
-  stays: Stays,
+  stays: UnitDepartureTimes,
   why: { readonly code: string; readonly message: string },
 ): JournalLine {
   const latest = [...stays.values()].reduce<number>((max, at) => Math.max(max, at ?? Infinity), 0);

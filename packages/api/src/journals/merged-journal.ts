@@ -5,13 +5,13 @@ import type { JournalLine, JournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { LineMerger } from './line-merger.ts';
 import { jsonLines } from './local-journal.ts';
-import { MachineReader, missingLine } from './machine-reader.ts';
-import type { Reading, SizedLine } from './machine-reader.ts';
-import { checkSelection, maxMachines, sourcesOf } from './sources.ts';
+import { MachineJournalReader, journalGapLine } from './machine-reader.ts';
+import type { JournalReadContext, SizedJournalLine } from './machine-reader.ts';
+import { validateJournalSelection, maxMergedJournals, journalSourceMachines } from './sources.ts';
 
 const windowMs = 1000;
 /** How often to look for new units and machines. That scans all units, so not at each change. */
-const lookEveryMs = 500;
+const rescanIntervalMs = 500;
 
 /**
  * Yields the journals of all machines of some units, as lines of the type `JournalLine`.
@@ -32,11 +32,11 @@ export async function* mergedJournal(
   const reading = { context, request, beganAt, signal };
   const snapshot = (await units.cluster()).snapshot();
   if (resume === undefined)
-    checkSelection(snapshot, request, sourcesOf(snapshot, request, beganAt));
+    validateJournalSelection(snapshot, request, journalSourceMachines(snapshot, request, beganAt));
   const readers = new Readers(reading);
   yield jsonLines(readers.update(snapshot));
   if (resume === undefined) {
-    const merge = new Merge(clock, Infinity, signal);
+    const merge = new MergedStream(clock, Infinity, signal);
     for (const reader of readers.all.values()) merge.add(reader.machine, reader.past());
     while (!merge.isFinished() && !signal.aborted) yield jsonLines(await merge.next());
   }
@@ -46,17 +46,17 @@ export async function* mergedJournal(
 }
 
 async function* followAll(
-  { context: { clock, units }, signal }: Reading,
+  { context: { clock, units }, signal }: JournalReadContext,
   readers: Readers,
 ): AsyncGenerator<Uint8Array> {
-  const merge = new Merge(clock, windowMs, signal);
-  const started = new Set<MachineReader>();
+  const merge = new MergedStream(clock, windowMs, signal);
+  const started = new Set<MachineJournalReader>();
   while (!signal.aborted) {
     for (const reader of readers.all.values()) {
       if (!started.has(reader)) merge.add(reader.machine, reader.follow());
       started.add(reader);
     }
-    const lookAt = clock.monotonic() + lookEveryMs;
+    const lookAt = clock.monotonic() + rescanIntervalMs;
     while (clock.monotonic() < lookAt && !signal.aborted) yield jsonLines(await merge.next());
     try {
       if (!signal.aborted) yield jsonLines(readers.update((await units.cluster()).snapshot()));
@@ -69,15 +69,15 @@ async function* followAll(
 
 /** Keeps a reader for each machine that has had one of the units during a request. */
 class Readers {
-  readonly all = new Map<string, MachineReader>();
-  readonly #reading: Reading;
+  readonly all = new Map<string, MachineJournalReader>();
+  readonly #reading: JournalReadContext;
   readonly #leftOut = new Set<string>();
   #seen: ClusterSnapshot | null = null;
 
-  constructor(reading: Reading) {
+  constructor(reading: JournalReadContext) {
     this.#reading = reading;
-    for (const position of reading.request.resume?.positions.slice(0, maxMachines) ?? []) {
-      this.all.set(position.machine, new MachineReader(reading, position.machine, position));
+    for (const position of reading.request.resume?.positions.slice(0, maxMergedJournals) ?? []) {
+      this.all.set(position.machine, new MachineJournalReader(reading, position.machine, position));
     }
   }
 
@@ -85,16 +85,16 @@ class Readers {
   update(snapshot: ClusterSnapshot): JournalLine[] {
     if (snapshot === this.#seen) return [];
     this.#seen = snapshot;
-    const sources = sourcesOf(snapshot, this.#reading.request, this.#reading.beganAt);
+    const sources = journalSourceMachines(snapshot, this.#reading.request, this.#reading.beganAt);
     const lines: JournalLine[] = [];
     for (const [machine, stays] of sources) {
       if (this.all.has(machine) || this.#leftOut.has(machine)) continue;
-      if (this.all.size < maxMachines) {
-        this.all.set(machine, new MachineReader(this.#reading, machine));
+      if (this.all.size < maxMergedJournals) {
+        this.all.set(machine, new MachineJournalReader(this.#reading, machine));
       } else {
         this.#leftOut.add(machine);
-        const message = `at most ${maxMachines} journals are merged`;
-        lines.push(missingLine(machine, stays, { code: 'too-many-machines', message }));
+        const message = `at most ${maxMergedJournals} journals are merged`;
+        lines.push(journalGapLine(machine, stays, { code: 'too-many-machines', message }));
       }
     }
     for (const [machine, reader] of this.all) reader.update(sources.get(machine) ?? new Map());
@@ -105,7 +105,7 @@ class Readers {
 const maxWaitMs = 250;
 
 /** Reads several machines at once into a `LineMerger`, no faster than their lines are taken. */
-export class Merge {
+class MergedStream {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #merger: LineMerger;
@@ -124,7 +124,7 @@ export class Merge {
   }
 
   /** @param lines - must not throw */
-  add(machine: string, lines: AsyncIterable<SizedLine>): void {
+  add(machine: string, lines: AsyncIterable<SizedJournalLine>): void {
     this.#merger.open(machine);
     void this.#read(machine, lines);
   }
@@ -144,7 +144,7 @@ export class Merge {
     return lines;
   }
 
-  async #read(machine: string, lines: AsyncIterable<SizedLine>): Promise<void> {
+  async #read(machine: string, lines: AsyncIterable<SizedJournalLine>): Promise<void> {
     for await (const { line, size } of lines) {
       this.#merger.add(machine, line, size, this.#clock.monotonic());
       this.#announce();

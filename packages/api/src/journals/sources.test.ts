@@ -1,5 +1,5 @@
 import type { Placement, Unit } from '@muster/core';
-import { checkSelection, sourcesOf } from './sources.ts';
+import { validateJournalSelection, journalSourceMachines } from './sources.ts';
 
 const week = 7 * 24 * 3600_000;
 const name = 'web@1.service';
@@ -39,7 +39,7 @@ test.each([
       { machine: 'c', at: 1 },
     ],
   );
-  expect([...sourcesOf(records, request, week).keys()]).toEqual(machines);
+  expect([...journalSourceMachines(records, request, week).keys()]).toEqual(machines);
 });
 
 test('more than 50 machines are refused, without counting earlier ones', () => {
@@ -48,7 +48,7 @@ test('more than 50 machines are refused, without counting earlier ones', () => {
       Array.from({ length }, (_, i) => `m${i}`),
       [{ machine: 'b', at: 0 }],
     );
-    checkSelection(records, {}, sourcesOf(records, {}, 0));
+    validateJournalSelection(records, {}, journalSourceMachines(records, {}, 0));
   };
   expect(check(50)).not.toThrow();
   expect(check(51)).toThrow('on 51 machines');

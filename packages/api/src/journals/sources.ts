@@ -10,23 +10,23 @@ import type { JournalRequest } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { HttpError } from '../http/http-error.ts';
 
-export const maxMachines = 50;
+export const maxMergedJournals = 50;
 const askedForMs = 7 * 24 * 3600_000;
 
 /**
  * Maps units to the time at which they left a machine, in ms since the epoch, or null if still
  * there.
  */
-export type Stays = ReadonlyMap<string, number | null>;
+export type UnitDepartureTimes = ReadonlyMap<string, number | null>;
 
 type Records = Pick<ClusterSnapshot, 'units' | 'placements' | 'states'>;
 
 /** Returns the machines whose journals to read. Those that have one of the units now come first. */
-export function sourcesOf(
+export function journalSourceMachines(
   records: Records,
   request: JournalRequest,
   now: number,
-): ReadonlyMap<string, Stays> {
+): ReadonlyMap<string, UnitDepartureTimes> {
   const sources = new Map<string, Map<string, number | null>>();
   const add = (machine: string, unit: string, leftAt: number | null): void => {
     if (request.machine !== undefined && request.machine !== machine) return;
@@ -48,10 +48,10 @@ export function sourcesOf(
 }
 
 /** Throws if a new request names an unknown unit, or units on no machine or on too many. */
-export function checkSelection(
+export function validateJournalSelection(
   records: Records,
   request: JournalRequest,
-  sources: ReadonlyMap<string, Stays>,
+  sources: ReadonlyMap<string, UnitDepartureTimes>,
 ): void {
   const { units = [], project, machine, follow } = request;
   const names = namesIn(records, request);
@@ -69,9 +69,9 @@ export function checkSelection(
     );
   }
   const holders = [...sources.values()].filter((stays) => [...stays.values()].includes(null));
-  if (holders.length > maxMachines) {
+  if (holders.length > maxMergedJournals) {
     throw new InvalidInputError(
-      `these units are on ${holders.length} machines, and at most ${maxMachines} journals are merged; name fewer units, or a machine`,
+      `these units are on ${holders.length} machines, and at most ${maxMergedJournals} journals are merged; name fewer units, or a machine`,
     );
   }
 }

@@ -5,8 +5,8 @@ import type { ProjectLimits, Refusal } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
 import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
-import { liveFiles } from './live-files.ts';
-import { overQuota, usedBy } from './quota.ts';
+import { unitFilesInUse } from './live-files.ts';
+import { overQuotaPhrase, quotaUsageOfFiles } from './quota.ts';
 
 type RequestedUnits = NonNullable<ProjectRequest['units']>;
 
@@ -25,11 +25,14 @@ export function confineUnits(
 ): RequestedUnits {
   const { project } = limits;
   const { length } = units.filter(({ name }) => !parseUnitName(name).isTemplate);
-  if (length > limits.units + maxExcessUnits && length > usedBy(liveFiles(snapshot, project)).units)
+  if (
+    length > limits.units + maxExcessUnits &&
+    length > quotaUsageOfFiles(unitFilesInUse(snapshot, project)).units
+  )
     throw new HttpError(
       409,
       'refused',
-      `${project} would have ${overQuota(limits, 'units', length)}`,
+      `${project} would have ${overQuotaPhrase(limits, 'units', length)}`,
     );
   const texts = new Map(units.map(({ name, file }) => [name, file]));
   const problems: UnitProblem[] = [];

@@ -12,13 +12,13 @@ import {
 import type { ProjectLimits, StoredLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
-import { liveFiles } from './live-files.ts';
-import type { UnitText } from './live-files.ts';
-import { nextLimits, sharedPorts } from './next-limits.ts';
-import { overQuota, sums, usedBy } from './quota.ts';
-import { trespassOf } from './trespass.ts';
+import { unitFilesInUse } from './live-files.ts';
+import type { NamedUnitFile } from './live-files.ts';
+import { applyLimitsRequest, overlappingPorts } from './next-limits.ts';
+import { overQuotaPhrase, quotaResources, quotaUsageOfFiles } from './quota.ts';
+import { findConfinementViolation } from './violations.ts';
 
 /**
  * Validates a request against the cluster, and returns the project's new limits. Pure.
@@ -30,8 +30,8 @@ export function decideLimits(
   request: LimitsRequest,
 ): { limits: ProjectLimits; warnings: string[] } {
   const stored = storedLimits(snapshot, project);
-  const limits = nextLimits(project, stored, request);
-  assertHeeded(snapshot, 'limits');
+  const limits = applyLimitsRequest(project, stored, request);
+  assertFeatureSupported(snapshot, 'limits');
   if (stored === null && snapshot.projects.has(project)) {
     refuse(
       `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again`,
@@ -41,7 +41,7 @@ export function decideLimits(
     const other = name === project ? null : storedLimits(snapshot, name);
     if (other !== null) assertApart(limits, other);
   }
-  for (const unit of liveFiles(snapshot)) {
+  for (const unit of unitFilesInUse(snapshot)) {
     if (readMark(unit.text)?.project === project) assertStillAllowed(limits, unit);
     else assertNotInUse(limits, stored, unit);
   }
@@ -51,7 +51,7 @@ export function decideLimits(
 }
 
 /** Throws a `MusterError` unless the project has limits and no units. */
-export function assertRemovable(snapshot: ClusterSnapshot, project: string): void {
+export function assertLimitsRemovable(snapshot: ClusterSnapshot, project: string): void {
   if (storedLimits(snapshot, project) === null)
     throw new NotFoundError(`project ${project} has no limits; see "musterctl limits"`);
   const hasUnits = [...snapshot.units.keys()].some((name) => hasPrefix(project, name));
@@ -71,14 +71,14 @@ function assertApart({ project, ports, hosts }: ProjectLimits, other: ProjectLim
       `the prefix ${prefixOf(project)} overlaps with that of project ${other.project}: choose another name`,
     );
   const shared =
-    sharedPorts(ports, other.ports) ?? hosts.find((host) => other.hosts.includes(host));
+    overlappingPorts(ports, other.ports) ?? hosts.find((host) => other.hosts.includes(host));
   if (shared !== undefined)
     refuse(
       `project ${other.project} has ${shared} already: leave that out, or change the limits of ${other.project} first`,
     );
 }
 
-function assertStillAllowed(limits: ProjectLimits, { name, text }: UnitText): void {
+function assertStillAllowed(limits: ProjectLimits, { name, text }: NamedUnitFile): void {
   const { option } =
     confineUnit(name, text, limits, null).refusals.find(
       ({ code }) => code === 'confined-port' || code === 'confined-host',
@@ -117,10 +117,14 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
 }
 
 /** Refuses limits that claim what an outside unit uses, unless the stored limits already do. */
-function assertNotInUse(limits: ProjectLimits, stored: ProjectLimits | null, unit: UnitText): void {
+function assertNotInUse(
+  limits: ProjectLimits,
+  stored: ProjectLimits | null,
+  unit: NamedUnitFile,
+): void {
   const { project } = limits;
   const under = (each: ProjectLimits | null) =>
-    each && trespassOf(new Map([[project, each]]), unit);
+    each && findConfinementViolation(new Map([[project, each]]), unit);
   const trespass = under(limits);
   if (trespass !== null && under(stored) === null)
     refuse(
@@ -129,7 +133,7 @@ function assertNotInUse(limits: ProjectLimits, stored: ProjectLimits | null, uni
   const mark = readMark(unit.text);
   const file = mark && parseIfValid(unit.text);
   if (mark === null || file === null) return;
-  const shared = sharedPorts(limits.ports, sandboxLimitsIn(mark.project, file).ports);
+  const shared = overlappingPorts(limits.ports, sandboxLimitsIn(mark.project, file).ports);
   if (shared !== null)
     refuse(
       `the sandbox of ${unit.name} still allows ${shared}: apply project ${mark.project} first`,
@@ -142,12 +146,12 @@ function warningsOf(
   stored: ProjectLimits | null,
 ): string[] {
   const { project } = limits;
-  const used = usedBy(liveFiles(snapshot, project));
-  const warnings = sums
+  const used = quotaUsageOfFiles(unitFilesInUse(snapshot, project));
+  const warnings = quotaResources
     .filter((sum) => used[sum] > limits[sum])
     .map(
       (sum) =>
-        `${project} has ${overQuota(limits, sum, used[sum])}: nothing is stopped, but no apply can add to it`,
+        `${project} has ${overQuotaPhrase(limits, sum, used[sum])}: nothing is stopped, but no apply can add to it`,
     );
   const sandboxOf = (each: ProjectLimits) => JSON.stringify([each.ports, each.denyAddresses]);
   if (stored !== null && used.units > 0 && sandboxOf(stored) !== sandboxOf(limits))

@@ -1,14 +1,14 @@
 import { limitsRequest } from '@muster/protocol/schemas/limits-schemas';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { ClusterAccess } from '../access/cluster-access.ts';
-import { writerOf } from '../http/context.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody } from '../v1/check-body.ts';
 import type { limitsOperations } from './operations.ts';
 import { renderAllLimits } from './render-limits.ts';
@@ -29,10 +29,14 @@ export function limitsHandlers(
             'limits need a cluster that "musterctl init" has made: in this one, a unit could get around them through etcd or the API';
           throw new HttpError(409, 'no-authority', message);
         }
-        sendJson(exchange.res, 200, await setLimits(writerOf(exchange, context), project, request));
+        sendJson(
+          exchange.res,
+          200,
+          await setLimits(writeContextOf(exchange, context), project, request),
+        );
       },
       DELETE: async (exchange) => {
-        const writer = writerOf(exchange, context);
+        const writer = writeContextOf(exchange, context);
         sendJson(
           exchange.res,
           200,
@@ -43,6 +47,6 @@ export function limitsHandlers(
   };
 }
 
-function projectIn({ params }: Exchange): string {
+function projectIn({ params }: HttpExchange): string {
   return checkBody(projectName, params['project'], 'the name of a project');
 }

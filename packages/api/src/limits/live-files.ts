@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { hasPrefix } from '@muster/core/confinement';
 
 /** A unit with one of its files. */
-export interface UnitText {
+export interface NamedUnitFile {
   readonly name: string;
   /** The normalised unit file. It is empty if etcd lacks it. */
   readonly text: string;
@@ -14,8 +14,8 @@ export interface UnitText {
  * leader uses no others, so the result holds until the project's record changes.
  * @param project - limits the result to the units of this confined project
  */
-export function liveFiles(snapshot: ClusterSnapshot, project?: string): UnitText[] {
-  const found = new Map<string, UnitText>();
+export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): NamedUnitFile[] {
+  const found = new Map<string, NamedUnitFile>();
   const isAsked = (name: string): boolean => project === undefined || hasPrefix(project, name);
   const add = (name: string, hash: string | undefined, excerpt = ''): void => {
     if (hash !== undefined && isAsked(name))
@@ -36,11 +36,14 @@ export function liveFiles(snapshot: ClusterSnapshot, project?: string): UnitText
     for (const { name, hash } of due) add(name, hash);
     for (const name of blocked.keys()) add(name, revision.units.get(name)?.hash);
   }
-  return withGoodFiles(snapshot, [...found.values()]);
+  return withLastGoodFiles(snapshot, [...found.values()]);
 }
 
 /** Adds each unit's last good file, which a rollback would use. It can outlast a destroyed unit. */
-export function withGoodFiles(snapshot: ClusterSnapshot, units: readonly UnitText[]): UnitText[] {
+export function withLastGoodFiles(
+  snapshot: ClusterSnapshot,
+  units: readonly NamedUnitFile[],
+): NamedUnitFile[] {
   const good = units.flatMap(({ name }) => {
     const hash = snapshot.changes.get(templateOf(name) ?? name)?.good.get(name);
     return hash === undefined ? [] : { name, text: snapshot.files.get(hash) ?? '' };

@@ -26,7 +26,7 @@ const reservedPorts: readonly (readonly [PortSpan, string])[] = [
 const reservedProjects = /^(?:route|system|user|machine|init|dbus)$/;
 
 /** Returns the limits after a request. Pure. @throws {InvalidInputError} */
-export function nextLimits(
+export function applyLimitsRequest(
   project: string,
   stored: ProjectLimits | null,
   request: LimitsRequest,
@@ -47,7 +47,10 @@ export function nextLimits(
 }
 
 /** Returns the first range of ports that is in both lists, formatted, or null if there is none. */
-export function sharedPorts(some: readonly PortSpan[], others: readonly PortSpan[]): string | null {
+export function overlappingPorts(
+  some: readonly PortSpan[],
+  others: readonly PortSpan[],
+): string | null {
   const shared = some
     .flatMap((a) =>
       others.map((b) => ({ first: Math.max(a.first, b.first), last: Math.min(a.last, b.last) })),
@@ -74,7 +77,7 @@ function requestProblem({
   if (reversed !== undefined)
     return `the ports ${formatPortSpan(reversed)} are no range: write the lower one first`;
   for (const [span, owner] of reservedPorts) {
-    if (sharedPorts(ports, [span]) !== null)
+    if (overlappingPorts(ports, [span]) !== null)
       return `the ports ${formatPortSpan(span)} are for ${owner}: choose others, such as 8000-8099`;
   }
   for (const host of hosts) {

@@ -6,19 +6,19 @@ export const limitsOperations = {
   '/v1/limits': {
     GET: snapshotOperation(
       'The limits of all confined projects, and what these use.',
-      schemas.limitsAnswer,
+      schemas.limitsResponse,
     ),
   },
   '/v1/limits/{project}': {
     PATCH: {
       summary: 'Confines a project, or changes its limits.',
       body: schemas.limitsRequest,
-      answers: { 200: schemas.limitsWrittenAnswer },
+      responses: { 200: schemas.limitsWrittenResponse },
       errors: ['conflict', 'no-authority', 'older-version', 'refused', 'store-full'],
     },
     DELETE: {
       summary: 'Removes the limits of a project that has no units and no deployers.',
-      answers: { 200: schemas.limitsWrittenAnswer },
+      responses: { 200: schemas.limitsWrittenResponse },
       errors: ['conflict', 'in-use', 'not-found', 'refused', 'store-full'],
     },
   },

@@ -2,13 +2,13 @@ import { formatBytes, parseIfValid } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { quotaUseOf } from '@muster/core/confinement';
 import type { ProjectLimits, QuotaUse } from '@muster/core/confinement';
-import type { UnitText } from './live-files.ts';
+import type { NamedUnitFile } from './live-files.ts';
 
-export const sums = ['memoryBytes', 'milliCpus', 'units'] as const;
-type Sum = (typeof sums)[number];
+export const quotaResources = ['memoryBytes', 'milliCpus', 'units'] as const;
+type Sum = (typeof quotaResources)[number];
 
 /** Sums up the quota usage. A unit with several files counts once, with its greatest amounts. */
-export function usedBy(files: readonly UnitText[]): QuotaUse {
+export function quotaUsageOfFiles(files: readonly NamedUnitFile[]): QuotaUse {
   const parsed = new Map<string, UnitFile>();
   const greatest = new Map<string, Record<Sum, number>>();
   const total = { memoryBytes: 0, milliCpus: 0, units: 0 };
@@ -16,15 +16,15 @@ export function usedBy(files: readonly UnitText[]): QuotaUse {
     const file = parsed.get(text) ?? parseIfValid(text) ?? { options: [] };
     parsed.set(text, file);
     const use = { ...quotaUseOf(name, file) };
-    for (const sum of sums) use[sum] = Math.max(use[sum], greatest.get(name)?.[sum] ?? 0);
+    for (const sum of quotaResources) use[sum] = Math.max(use[sum], greatest.get(name)?.[sum] ?? 0);
     greatest.set(name, use);
   }
-  for (const use of greatest.values()) for (const sum of sums) total[sum] += use[sum];
+  for (const use of greatest.values()) for (const sum of quotaResources) total[sum] += use[sum];
   return total;
 }
 
 /** Returns a phrase such as `9G of memory, and its quota is 8G`. */
-export function overQuota(limits: ProjectLimits, sum: Sum, amount: number): string {
+export function overQuotaPhrase(limits: ProjectLimits, sum: Sum, amount: number): string {
   const [used, quota] = {
     memoryBytes: [`${formatBytes(amount, 'up')} of memory`, formatBytes(limits[sum], 'down')],
     milliCpus: [`${amount / 1000} CPUs`, limits[sum] / 1000],
@@ -41,13 +41,13 @@ export function quotaRefusals(
   limits: ProjectLimits,
   { before, during, after }: Readonly<Record<'before' | 'during' | 'after', QuotaUse>>,
 ): string[] {
-  return sums
+  return quotaResources
     .filter((sum) => during[sum] > Math.max(limits[sum], before[sum]))
     .map((sum) => {
       const remedy =
         after[sum] > limits[sum]
           ? 'ask for less, or have an admin raise it with "musterctl limits set"'
           : 'old units and files count until they are gone, so first apply what frees room, with --prune';
-      return `${limits.project} would have ${overQuota(limits, sum, during[sum])}: ${remedy}`;
+      return `${limits.project} would have ${overQuotaPhrase(limits, sum, during[sum])}: ${remedy}`;
     });
 }

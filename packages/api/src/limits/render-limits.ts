@@ -4,8 +4,8 @@ import { machinesMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { LimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { liveFiles } from './live-files.ts';
-import { usedBy } from './quota.ts';
+import { unitFilesInUse } from './live-files.ts';
+import { quotaUsageOfFiles } from './quota.ts';
 
 export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
   const limits = [...snapshot.limits.values()]
@@ -29,7 +29,7 @@ export function renderLimits(
   );
   return {
     ...limits,
-    used: usedBy(liveFiles(snapshot, limits.project)),
+    used: quotaUsageOfFiles(unitFilesInUse(snapshot, limits.project)),
     eligibleMachines: eligible.length,
     withoutPortFilter: eligible
       .filter(({ lacksPortFilter }) => lacksPortFilter)

@@ -3,10 +3,10 @@ import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core
 import type { LimitsWrite } from '@muster/core/confinement';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { tokenId } from '@muster/trust';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs, retryOnConflict } from '../http/retry.ts';
-import { assertRemovable, decideLimits } from './decide-limits.ts';
+import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { assertLimitsRemovable, decideLimits } from './decide-limits.ts';
 import { renderLimits } from './render-limits.ts';
 
 /** An attempt is repeated only after another write has succeeded, so this is no busy loop. */
@@ -14,7 +14,7 @@ const maxAttempts = 20;
 
 /** @throws {MusterError} if the limits are invalid, or claim resources that others use */
 export function setLimits(
-  { units, origin }: Pick<Writer, 'units' | 'origin'>,
+  { units, origin }: Pick<WriteContext, 'units' | 'origin'>,
   project: string,
   request: LimitsRequest,
 ): Promise<LimitsWrittenBody> {
@@ -29,7 +29,7 @@ export function setLimits(
  * limits.
  */
 export async function removeLimits(
-  { units, clock }: Writer,
+  { units, clock }: WriteContext,
   project: string,
   access: AccessRegistry | undefined,
 ): Promise<LimitsWrittenBody> {
@@ -38,7 +38,7 @@ export async function removeLimits(
     (each) => each.project === project && each.expiresAt > clock.now(),
   );
   return write(units, project, (snapshot) => {
-    assertRemovable(snapshot, project);
+    assertLimitsRemovable(snapshot, project);
     const [first] = deployers;
     if (first === undefined) return { limits: null, warnings: [] };
     const names = new Set(deployers.flatMap(({ name }) => name ?? []));
@@ -57,11 +57,11 @@ async function write(
 ): Promise<LimitsWrittenBody> {
   const view = await units.cluster();
   // No single key shows the last submit or a removal, so only a full refresh is sure to see them.
-  await view.refresh(catchUpMs);
+  await view.refresh(viewCatchUpMs);
   const body = await retryOnConflict(async () => {
     const lastClaim = await units.lastClaim();
     const changed = await units.projects.modRevision(project);
-    const snapshot = await view.atLeast(Math.max(1, changed), catchUpMs);
+    const snapshot = await view.atLeast(Math.max(1, changed), viewCatchUpMs);
     const { limits, warnings } = decide(snapshot);
     const expect = {
       lastClaim,
@@ -70,7 +70,7 @@ async function write(
     };
     const revision = await units.projects.writeLimits({ project, limits, expect });
     if (revision === null) return null;
-    const after = await view.atLeast(revision, catchUpMs);
+    const after = await view.atLeast(revision, viewCatchUpMs);
     return { revision, limits: limits && renderLimits(after, limits), warnings };
   }, maxAttempts);
   if (body !== null) return body;

@@ -1,4 +1,9 @@
-import { collide, covers, parseListenAddress, showListenAddress } from './listen-address.ts';
+import {
+  listenAddressesCollide,
+  listenAddressCovers,
+  parseListenAddress,
+  formatListenAddress,
+} from './listen-address.ts';
 
 test.each([
   ['the same path', 'unix:/a', 'unix:///a', true],
@@ -13,7 +18,7 @@ test.each([
   ['all addresses, all of IPv4', 'tcp:[::]:1', 'tcp:0.0.0.0:1', true],
   ['one address, all of them', 'tcp:10.0.0.1:1', 'tcp:0.0.0.0:1', false],
 ])('%s: a socket on %s also covers %s: %s', (_, open, wanted, expected) => {
-  expect(covers(parseListenAddress(open), parseListenAddress(wanted))).toBe(expected);
+  expect(listenAddressCovers(parseListenAddress(open), parseListenAddress(wanted))).toBe(expected);
 });
 
 test.each([
@@ -22,12 +27,12 @@ test.each([
   ['tcp:10.0.0.1:1', 'tcp:10.0.0.2:1', false],
   ['unix:/a', 'unix:/a', false],
 ])('%s and %s collide: %s', (a, b, expected) => {
-  expect(collide(parseListenAddress(a), parseListenAddress(b))).toBe(expected);
+  expect(listenAddressesCollide(parseListenAddress(a), parseListenAddress(b))).toBe(expected);
 });
 
 test.each(['unix:/run/a', 'tcp:10.0.0.1:80', 'tcp:[::1]:80', 'tcp:localhost:0'])(
   '%s is shown as it was written',
   (address) => {
-    expect(showListenAddress(parseListenAddress(address))).toBe(address);
+    expect(formatListenAddress(parseListenAddress(address))).toBe(address);
   },
 );

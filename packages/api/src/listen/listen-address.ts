@@ -17,7 +17,7 @@ export function parseListenAddress(address: string): ListenAddress {
   );
 }
 
-export function showListenAddress(address: ListenAddress): string {
+export function formatListenAddress(address: ListenAddress): string {
   if (address.type === 'unix') return `unix:${address.path}`;
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;
   return `tcp:${host}:${address.port}`;
@@ -27,9 +27,9 @@ export function showListenAddress(address: ListenAddress): string {
  * Whether a socket that listens on `open` also gets the connections to `wanted`. `::` includes
  * IPv4, as is the default on Linux.
  */
-export function covers(open: ListenAddress, wanted: ListenAddress): boolean {
+export function listenAddressCovers(open: ListenAddress, wanted: ListenAddress): boolean {
   if (open.type === 'unix' || wanted.type === 'unix') {
-    return showListenAddress(open) === showListenAddress(wanted);
+    return formatListenAddress(open) === formatListenAddress(wanted);
   }
   if (open.port !== wanted.port) return false;
   if (open.host === wanted.host || open.host === '::') return true;
@@ -37,6 +37,8 @@ export function covers(open: ListenAddress, wanted: ListenAddress): boolean {
 }
 
 /** Whether the kernel refuses to let two sockets listen on these addresses at the same time. */
-export function collide(a: ListenAddress, b: ListenAddress): boolean {
-  return a.type === 'tcp' && b.type === 'tcp' && (covers(a, b) || covers(b, a));
+export function listenAddressesCollide(a: ListenAddress, b: ListenAddress): boolean {
+  return (
+    a.type === 'tcp' && b.type === 'tcp' && (listenAddressCovers(a, b) || listenAddressCovers(b, a))
+  );
 }

@@ -13,17 +13,22 @@ import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { InvalidInputError, messageOf, Mutex } from '@muster/core';
 import type { Log } from '@muster/core';
-import { markAsReader } from '../http/caller.ts';
-import { answerMalformedRequests } from '../http/malformed-requests.ts';
+import { markReadOnlySocket } from '../http/caller.ts';
+import { handleMalformedRequests } from '../http/malformed-requests.ts';
 import { keptConnectionMs } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
-import { answerUpgrades, upgradeOptions } from '../http/upgrade.ts';
-import { collide, covers, parseListenAddress, showListenAddress } from './listen-address.ts';
+import { handleHttpUpgrades, upgradeOptions } from '../http/upgrade.ts';
+import {
+  listenAddressesCollide,
+  listenAddressCovers,
+  parseListenAddress,
+  formatListenAddress,
+} from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
-import { findGroup, Listener, removeStaleSocket } from './listener.ts';
-import type { InheritedSocket, SocketAccess } from './listener.ts';
+import { findUnixGroupId, Listener, removeStaleSocket } from './listener.ts';
+import type { InheritedSocket, SocketPermissions } from './listener.ts';
 
-export interface ListenOptions extends SocketAccess {
+export interface ListenOptions extends SocketPermissions {
   /** For TCP, where clients must present a certificate of this CA. Null means no TLS. */
   readonly tls: TlsMaterial | null;
   /** Allows TCP without TLS. Every client that reaches the port is then root on all machines. */
@@ -192,7 +197,7 @@ export class ListenerSet {
   #createListener(isSecure: boolean, isForReaders: boolean): Listener {
     const listener = new Listener({
       onConnection: (socket) => {
-        if (isForReaders) markAsReader(socket);
+        if (isForReaders) markReadOnlySocket(socket);
         this.#accept(listener, socket);
       },
       onError: (err) => this.#options.log.error({ err, listener: addressOf(listener) }, 'listener'),
@@ -262,9 +267,9 @@ class Change {
 
   async open(wanted: readonly ListenAddress[]): Promise<void> {
     const opened: Listeners = new Map();
-    const keys = new Set(wanted.map(showListenAddress));
+    const keys = new Set(wanted.map(formatListenAddress));
     for (const address of wanted) {
-      const key = showListenAddress(address);
+      const key = formatListenAddress(address);
       this.#refusePlainTcp(address, '');
       if (opened.has(key) || this.#isInherited(address)) continue;
       const kept = this.#before.get(key);
@@ -276,9 +281,9 @@ class Change {
 
   async openReadSocket(): Promise<void> {
     const { readSocket, socketMode } = this.#options;
-    if (readSocket === undefined || findGroup(readSocket.group) === null) return;
+    if (readSocket === undefined || findUnixGroupId(readSocket.group) === null) return;
     const address = { type: 'unix', path: readSocket.path } as const;
-    if (this.#isInherited(address) || this.listeners.has(showListenAddress(address))) return;
+    if (this.#isInherited(address) || this.listeners.has(formatListenAddress(address))) return;
     let listener = this.#before.get('read');
     if (listener?.isReachable !== true) {
       if (listener !== undefined) await this.#discard(listener);
@@ -301,7 +306,11 @@ class Change {
     // A listener that this change removes can block the new address, as `tcp:0.0.0.0:80` blocks
     // `tcp:127.0.0.1:80`. It has to stop listening first.
     for (const [key, listener] of this.#before) {
-      if (keys.has(key) || listener.address === null || !collide(listener.address, address))
+      if (
+        keys.has(key) ||
+        listener.address === null ||
+        !listenAddressesCollide(listener.address, address)
+      )
         continue;
       listener.stopListening();
       this.#stopped.add(listener);
@@ -328,7 +337,7 @@ class Change {
 
   #isInherited(address: ListenAddress): boolean {
     return [...this.#inherited.values()].some(
-      (listener) => listener.address !== null && covers(listener.address, address),
+      (listener) => listener.address !== null && listenAddressCovers(listener.address, address),
     );
   }
 
@@ -336,7 +345,7 @@ class Change {
     const { tls, insecure } = this.#options;
     if (address.type !== 'tcp' || tls !== null || insecure) return;
     throw new InvalidInputError(
-      `${showListenAddress(address)}${which} needs tls (ca, cert and key), or insecure: true to let everybody in who reaches it`,
+      `${formatListenAddress(address)}${which} needs tls (ca, cert and key), or insecure: true to let everybody in who reaches it`,
     );
   }
 }
@@ -348,8 +357,8 @@ class Change {
  */
 function prepareServer<T extends HttpServer | HttpsServer>(server: T, handle: RequestListener): T {
   server.emit('listening');
-  answerMalformedRequests(server, handle);
-  answerUpgrades(server, handle);
+  handleMalformedRequests(server, handle);
+  handleHttpUpgrades(server, handle);
   return Object.assign(server, { httpAllowHalfOpen: true });
 }
 
@@ -363,5 +372,5 @@ function endConnectionAfter(res: ServerResponse): void {
 }
 
 function addressOf(listener: Listener): string {
-  return listener.address === null ? 'unix:?' : showListenAddress(listener.address);
+  return listener.address === null ? 'unix:?' : formatListenAddress(listener.address);
 }

@@ -14,7 +14,7 @@ import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
 import { InvalidInputError, messageOf } from '@muster/core';
-import { showListenAddress } from './listen-address.ts';
+import { formatListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 
 /** A listening socket that systemd passed to musterd, see sd_listen_fds(3). */
@@ -26,7 +26,7 @@ export interface InheritedSocket {
   readonly path: string | null;
 }
 
-export interface SocketAccess {
+export interface SocketPermissions {
   /** File mode of a unix socket. */
   readonly socketMode: number;
   /** Group of a unix socket's file. Ignored if there is no such group, or musterd is not root. */
@@ -82,7 +82,7 @@ export class Listener {
   }
 
   /** @throws {InvalidInputError} when it cannot listen on the address */
-  async open(address: ListenAddress, access: SocketAccess): Promise<void> {
+  async open(address: ListenAddress, access: SocketPermissions): Promise<void> {
     if (address.type === 'unix') await this.#openUnix(address.path, access);
     else await this.#openTcp(address);
   }
@@ -139,19 +139,22 @@ export class Listener {
     for (const timer of timers) clearTimeout(timer);
   }
 
-  async #openUnix(socketPath: string, { socketMode, socketGroup }: SocketAccess): Promise<void> {
+  async #openUnix(
+    socketPath: string,
+    { socketMode, socketGroup }: SocketPermissions,
+  ): Promise<void> {
     await removeStaleSocket(socketPath);
     await this.#listening((server) => listenPrivately(server, socketPath), `unix:${socketPath}`);
     this.#address = { type: 'unix', path: socketPath };
     this.#file = { path: socketPath, made: statSync(socketPath) };
-    const gid = findGroup(socketGroup);
+    const gid = findUnixGroupId(socketGroup);
     if (gid !== null && process.getuid?.() === 0) chownSync(socketPath, 0, gid);
     chmodSync(socketPath, socketMode);
   }
 
   async #openTcp(address: { type: 'tcp'; host: string; port: number }): Promise<void> {
     const { host, port } = address;
-    await this.#listening((server) => server.listen(port, host), showListenAddress(address));
+    await this.#listening((server) => server.listen(port, host), formatListenAddress(address));
     const at = this.#server.address();
     const realPort = typeof at === 'object' && at !== null ? at.port : port;
     this.#address = { type: 'tcp', host, port: realPort };
@@ -228,7 +231,7 @@ function isInUse(socketPath: string): Promise<boolean> {
 }
 
 /** Returns the id of a group in /etc/group; null when there is no such group. */
-export function findGroup(name: string): number | null {
+export function findUnixGroupId(name: string): number | null {
   const lines = readFileSync('/etc/group', 'utf8').split('\n');
   const fields = lines.map((line) => line.split(':')).find(([group]) => group === name);
   const gid = Number(fields?.[2]);

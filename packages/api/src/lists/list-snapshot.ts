@@ -1,27 +1,27 @@
 import { linkSignals } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
-import { changeHoldMs } from '@muster/protocol';
-import type { Exchange } from '../http/exchange.ts';
-import { catchUpMs } from '../http/retry.ts';
+import { longPollTimeoutMs } from '@muster/protocol';
+import type { HttpExchange } from '../http/exchange.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 
 /**
  * Returns the snapshot for a list, after the waits that `afterRevision` and `newerThan` ask for.
  */
-export async function snapshotFor(
-  { query, signal }: Exchange,
+export async function snapshotForRequest(
+  { query, signal }: HttpExchange,
   { units, clock }: { readonly units: UnitRegistry; readonly clock: Clock },
 ): Promise<ClusterSnapshot> {
   const revision = readRevisionQuery(query, 'afterRevision');
   const known = readRevisionQuery(query, 'newerThan');
   const view = await units.cluster();
   if (known > 0)
-    await waitForView(view, () => revisionOf(view) > known, changeHoldMs, { clock, signal });
-  return revision > 0 ? view.atLeast(revision, catchUpMs) : view.snapshot();
+    await waitForView(view, () => revisionOf(view) > known, longPollTimeoutMs, { clock, signal });
+  return revision > 0 ? view.atLeast(revision, viewCatchUpMs) : view.snapshot();
 }
 
 /** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
-export async function silenceOf({
+export async function storeOutageField({
   units,
 }: {
   readonly units: UnitRegistry;

@@ -1,6 +1,6 @@
 import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
 import { signedNotice } from '@muster/protocol/schemas/store-schemas';
-import { noteForAudit } from '../http/audit.ts';
+import { addAuditFields } from '../http/audit.ts';
 import type { PeerCertificate } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -39,7 +39,7 @@ export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localS
           throw new HttpError(403, 'forbidden', `the certificate of ${name} is revoked`);
         }
         const outcome = await store().take(checkBody(signedNotice, await readJson(exchange)));
-        noteForAudit(exchange.req, { outcome });
+        addAuditFields(exchange.req, { outcome });
         sendJson(exchange.res, 200, { outcome });
       },
     },

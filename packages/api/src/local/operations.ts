@@ -1,4 +1,8 @@
-import { noticeAnswer, signedNotice, storeAnswer } from '@muster/protocol/schemas/store-schemas';
+import {
+  noticeResponse,
+  signedNotice,
+  storeReportResponse,
+} from '@muster/protocol/schemas/store-schemas';
 import type { Operations } from '../v1/openapi.ts';
 
 const common = {
@@ -13,13 +17,13 @@ export const localStoreOperations = {
     GET: {
       ...common,
       summary: 'What this machine knows of its store, and its newest notice. For other daemons.',
-      answers: { 200: storeAnswer },
+      responses: { 200: storeReportResponse },
     },
     PUT: {
       ...common,
       summary: 'Tells this machine of a restore, or of new servers. For other daemons.',
       body: signedNotice,
-      answers: { 200: noticeAnswer },
+      responses: { 200: noticeResponse },
     },
   },
 } as const satisfies Operations;

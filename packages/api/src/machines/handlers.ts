@@ -4,15 +4,15 @@ import { drainQuery } from '@muster/protocol/schemas/queries';
 import { cordonRequest, drainRequest, moveRequest } from '@muster/protocol/schemas/requests';
 import type { ClusterAccess } from '../access/cluster-access.ts';
 import { revokeCertificates } from '../access/revoke.ts';
-import { writerOf } from '../http/context.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { longList, snapshotHandler } from '../lists/answer-list.ts';
-import { renderAbsent, renderBrake } from '../render/absent-machines.ts';
-import { machineObstacle, renderDrain, renderMoves } from '../render/drain.ts';
+import { incrementalListHandler, snapshotHandler } from '../lists/list-handlers.ts';
+import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
+import { machineDrainBlocker, renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
 import * as read from '../v1/read-request.ts';
@@ -22,19 +22,19 @@ import { moveUnit } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
 import { writeCordon } from './write-cordon.ts';
 import { drainRefusal, writeDrain } from './write-drain.ts';
-import { acceptLosses, forgetMachine } from './write-losses.ts';
+import { acceptMachineLosses, forgetMachine } from './write-losses.ts';
 import { writeMetadata } from './write-metadata.ts';
 
 export function machineHandlers(
   context: ApiContext,
   access?: ClusterAccess,
 ): HandlersOf<typeof machineOperations> {
-  const writer = (exchange: Exchange) => writerOf(exchange, context);
+  const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
   return {
     '/v1/machines': {
-      GET: longList(context, 'machines', rowKeys.machines, (s): MachinesBody => {
+      GET: incrementalListHandler(context, 'machines', rowKeys.machines, (s): MachinesBody => {
         const { revision } = s;
-        return { revision, machines: renderMachines(s), absent: renderAbsent(s) };
+        return { revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
       }),
     },
     '/v1/machine-names': {
@@ -67,7 +67,7 @@ export function machineHandlers(
           machine,
           isForced: checkQuery(drainQuery, exchange.query).force === 'true',
         };
-        const obstacle = drainRefusal(s, machine)?.message ?? machineObstacle(s, machine);
+        const obstacle = drainRefusal(s, machine)?.message ?? machineDrainBlocker(s, machine);
         return { ...renderDrain(s, context.explainer, asked), obstacle };
       }),
       PUT: async (exchange) => {
@@ -88,29 +88,29 @@ export function machineHandlers(
     '/v1/homes': { GET: snapshotHandler(context, renderHomes) },
     '/v1/brake': {
       GET: snapshotHandler(context, (s): BrakeStatusBody => {
-        return { revision: s.revision, ...renderBrake(s), absent: renderAbsent(s) };
+        return { revision: s.revision, ...renderBrake(s), absent: renderAbsentMachines(s) };
       }),
     },
     '/v1/brake/release': {
       POST: async (exchange) => {
         const machines = read.readMachinesRequest(await readJson(exchange));
-        sendJson(exchange.res, 200, await acceptLosses(writer(exchange), machines));
+        sendJson(exchange.res, 200, await acceptMachineLosses(writer(exchange), machines));
       },
     },
   };
 }
 
-function idIn({ params }: Exchange): string {
+function idIn({ params }: HttpExchange): string {
   return read.readMachineId(params['id'] ?? '');
 }
 
 async function deleteMachine(
-  exchange: Exchange,
+  exchange: HttpExchange,
   context: ApiContext,
   access?: ClusterAccess,
 ): Promise<void> {
   const machine = idIn(exchange);
-  const writer = writerOf(exchange, context);
+  const writer = writeContextOf(exchange, context);
   let body = await forgetMachine(writer, machine, { dropsHomes: true });
   if (access !== undefined && machine !== context.self.machineId) {
     const { origin } = writer;

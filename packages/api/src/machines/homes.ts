@@ -10,6 +10,6 @@ export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
   return { revision, homes: rows.sort((a, b) => (a.unit < b.unit ? -1 : 1)) };
 }
 
-export function homesOn({ homes }: ClusterSnapshot, machine: string): Home[] {
+export function stickyHomesOnMachine({ homes }: ClusterSnapshot, machine: string): Home[] {
   return [...homes.values()].filter((home) => home.machine === machine);
 }

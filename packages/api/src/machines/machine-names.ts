@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, Holder } from '@muster/core';
 import type { MachineNamesBody } from '@muster/protocol';
-import { isAbsent, renderAbsent } from '../render/absent-machines.ts';
+import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
 
 /**
  * Collects every host name and address that any record has of a machine. An absent machine has no
@@ -19,7 +19,7 @@ export function renderMachineNames(
     for (const name of [hostname, address]) if (name != null) known.add(name);
   };
   for (const { id, hostname, address } of snapshot.machines.values()) add(id, hostname, address);
-  for (const { id } of renderAbsent(snapshot)) add(id);
+  for (const { id } of renderAbsentMachines(snapshot)) add(id);
   for (const id of snapshot.settings.keys()) add(id);
   for (const { machine, hostname } of snapshot.homes.values()) add(machine, hostname);
   for (const [id, { task }] of snapshot.maintenance) {
@@ -36,7 +36,11 @@ export function renderMachineNames(
   }
   for (const [id, hostname] of snapshot.hostnames ?? []) add(id, hostname);
   const machines = [...names].map(([id, known]) => {
-    const state = !isAbsent(snapshot, id) ? 'present' : members.has(id) ? 'absent' : 'former';
+    const state = !isMachineAbsent(snapshot, id)
+      ? 'present'
+      : members.has(id)
+        ? 'absent'
+        : 'former';
     const hostname =
       (state === 'present' ? undefined : snapshot.hostnames?.get(id)) ?? hostnames.get(id);
     return {

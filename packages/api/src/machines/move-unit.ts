@@ -1,12 +1,12 @@
 import { factsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
-import { goodAfterMove } from '../changes/failed-file.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import type { PlanningWriter } from '../http/context.ts';
+import { unitsRolledBackByMove } from '../changes/failed-file.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import type { PlanningWriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
-import { isAbsent } from '../render/absent-machines.ts';
+import { isMachineAbsent } from '../render/absent-machines.ts';
 
 type Wish = MoveRequest & { readonly name: string };
 
@@ -19,7 +19,7 @@ const maxAttempts = 10;
  * @throws {HttpError} 409 when it cannot be moved there now; nothing was written then
  */
 export async function moveUnit(
-  writer: PlanningWriter,
+  writer: PlanningWriteContext,
   name: string,
   machine: string,
   consent: Pick<MoveRequest, 'leaveData'> = {},
@@ -33,13 +33,13 @@ export async function moveUnit(
 
 /** Stores the move. Returns null after a conflict. */
 async function writeMove(
-  { units: registry, explainer, origin: { by } }: PlanningWriter,
+  { units: registry, explainer, origin: { by } }: PlanningWriteContext,
   snapshot: ClusterSnapshot,
   wish: Wish,
 ): Promise<MoveBegunBody | null> {
   const { name, machine } = wish;
   const { revision, moves: stored } = snapshot;
-  assertHeeded(snapshot);
+  assertFeatureSupported(snapshot);
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
   const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
   if (assignments.length === 1 && assignments[0]?.machine === machine) {
@@ -51,7 +51,7 @@ async function writeMove(
   if (underWay >= maxMoves) throw notNow(name, `${underWay} moves are under way`);
   const sticky = move.units.filter((unit) => keepsData(snapshot, unit));
   if (sticky.length > 0) {
-    assertHeeded(snapshot, 'sticky');
+    assertFeatureSupported(snapshot, 'sticky');
     assertConsent(wish, sticky, snapshot.machines.get(move.from)?.hostname ?? move.from);
   }
   const runAgain = explainer
@@ -69,19 +69,19 @@ async function writeMove(
     revision: written.revision,
     result: 'begun' as const,
     units: move.units,
-    ...goodAfterMove(snapshot, move.units),
+    ...unitsRolledBackByMove(snapshot, move.units),
   };
   return runAgain.length === 0 ? begun : { ...begun, runAgain };
 }
 
 /** Sets the home of a sticky unit that has no copy to move. The leader then places it there. */
 async function writeHome(
-  { units: registry, origin }: PlanningWriter,
+  { units: registry, origin }: PlanningWriteContext,
   snapshot: ClusterSnapshot,
   wish: Wish,
 ): Promise<MoveBegunBody | null> {
   const { name, machine } = wish;
-  assertHeeded(snapshot, 'sticky');
+  assertFeatureSupported(snapshot, 'sticky');
   const before = snapshot.homes.get(name);
   const hostname = snapshot.machines.get(machine)?.hostname;
   if (hostname === undefined) throw notNow(name, `machine ${machine} is absent`);
@@ -113,7 +113,9 @@ function keepsData({ units, files, homes }: ClusterSnapshot, name: string): bool
 function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {
   if (!keepsData(snapshot, name) || parseUnitName(name).isTemplate) return false;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  return copies.every(({ role, machine }) => role === 'successor' || isAbsent(snapshot, machine));
+  return copies.every(
+    ({ role, machine }) => role === 'successor' || isMachineAbsent(snapshot, machine),
+  );
 }
 
 function assertConsent({ leaveData }: Wish, units: readonly string[], from: string): void {

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
-import { homesAnswer } from '@muster/protocol/schemas/discovery-schemas';
-import * as machines from '@muster/protocol/schemas/machine-answers';
-import * as moves from '@muster/protocol/schemas/move-answers';
+import { homesResponse } from '@muster/protocol/schemas/discovery-schemas';
+import * as machines from '@muster/protocol/schemas/machine-responses';
+import * as moves from '@muster/protocol/schemas/move-responses';
 import { drainQuery, listQuery, longListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import { snapshotOperation } from '../v1/openapi.ts';
@@ -13,19 +13,19 @@ export const machineOperations = {
       roles: ['reader'],
       summary: 'Present machines, and absent ones that have units.',
       query: longListQuery,
-      answers: { 200: machines.machinesAnswer },
+      responses: { 200: machines.machinesResponse },
     },
   },
   '/v1/machine-names': {
     GET: snapshotOperation(
       'The host names and addresses of all known machines, also of absent ones.',
-      machines.machineNamesAnswer,
+      machines.machineNamesResponse,
     ),
   },
   '/v1/machines/{id}': {
     DELETE: {
       summary: 'Removes everything that is stored about an absent machine.',
-      answers: { 200: machines.forgottenAnswer, 202: machines.forgottenAnswer },
+      responses: { 200: machines.machineForgottenResponse, 202: machines.machineForgottenResponse },
       errors: ['conflict', 'machine-present', 'store-full'],
     },
   },
@@ -34,7 +34,7 @@ export const machineOperations = {
       changesUnits: true,
       summary: 'Sets metadata of a machine, also of an absent one.',
       body: requests.metadataPatch,
-      answers: { 200: machines.metadataAnswer },
+      responses: { 200: machines.metadataResponse },
       errors: ['conflict', 'store-full'],
     },
   },
@@ -42,12 +42,12 @@ export const machineOperations = {
     PUT: {
       summary: 'The machine gets no new units. Those that it has stay there.',
       body: requests.cordonRequest,
-      answers: { 200: machines.cordonAnswer },
+      responses: { 200: machines.cordonResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
     },
     DELETE: {
       summary: 'The machine gets new units again, and is not drained any more.',
-      answers: { 200: machines.cordonAnswer },
+      responses: { 200: machines.cordonResponse },
       errors: ['conflict'],
     },
   },
@@ -56,13 +56,13 @@ export const machineOperations = {
       roles: ['reader'],
       summary: 'How far the drain of the machine is, or what it would do.',
       query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
-      answers: { 200: moves.drainAnswer },
+      responses: { 200: moves.drainResponse },
     },
     PUT: {
       changesUnits: true,
       summary: 'Moves its units to other machines (202). `DELETE …/cordon` ends this.',
       body: requests.drainRequest,
-      answers: { 202: moves.drainBegunAnswer },
+      responses: { 202: moves.drainBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
     },
   },
@@ -71,20 +71,20 @@ export const machineOperations = {
       changesUnits: true,
       summary: 'Moves the unit to a machine (202), with those that have to be with it.',
       body: requests.moveRequest,
-      answers: { 200: moves.moveBegunAnswer, 202: moves.moveBegunAnswer },
+      responses: { 200: moves.moveBegunResponse, 202: moves.moveBegunResponse },
       errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
     },
   },
   '/v1/homes': {
     GET: snapshotOperation(
       'The machines with the data of sticky units, also of destroyed ones.',
-      homesAnswer,
+      homesResponse,
     ),
   },
   '/v1/brake': {
     GET: snapshotOperation(
       'Whether units of absent machines stay where they are.',
-      machines.brakeStatusAnswer,
+      machines.brakeStatusResponse,
     ),
   },
   '/v1/brake/release': {
@@ -92,11 +92,11 @@ export const machineOperations = {
       changesUnits: true,
       summary: 'Accepts that absent machines are lost, so that their units are placed elsewhere.',
       body: requests.machinesRequest,
-      answers: { 200: machines.lossesAnswer },
+      responses: { 200: machines.lossesAcceptedResponse },
       errors: ['conflict', 'store-full'],
     },
   },
   '/v1/moves': {
-    GET: snapshotOperation('Moves that drains and users have asked for.', moves.movesAnswer),
+    GET: snapshotOperation('Moves that drains and users have asked for.', moves.movesResponse),
   },
 } as const satisfies Operations;

@@ -1,9 +1,9 @@
 import { rebootFacts } from '@muster/core';
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '@muster/protocol';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 
 /**
  * Cordons or uncordons a machine. A second cordon replaces the first one.
@@ -12,14 +12,14 @@ import type { Writer } from '../http/context.ts';
  *   changing it; nothing was written then
  */
 export async function writeCordon(
-  writer: Writer,
+  writer: WriteContext,
   machine: string,
   request: CordonRequest | null,
 ): Promise<CordonBody> {
   const cordon = request === null ? null : { origin: writer.origin, ...request };
   let ended: Pick<CordonBody, 'isDrainEnded' | 'isRebootEnded'> = {};
   const { snapshot } = await writeMaintenance(writer, machine, (stored, now) => {
-    if (cordon !== null) assertHeeded(now);
+    if (cordon !== null) assertFeatureSupported(now);
     const task = stored?.task;
     const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
     ended = cordon === null && task !== undefined ? { [mark]: true } : {};

@@ -1,18 +1,18 @@
 import { isHolder } from '@muster/core';
 import type { ClusterSnapshot, DrainTask } from '@muster/core';
 import type { DrainBegunBody, DrainRequest } from '@muster/protocol';
-import { goodAfterMove } from '../changes/failed-file.ts';
+import { unitsRolledBackByMove } from '../changes/failed-file.ts';
 import { HttpError } from '../http/http-error.ts';
-import { olderVersionProblem } from '../http/assert-heeded.ts';
+import { olderVersionProblem } from '../http/assert-supported.ts';
 import { rebootHistory, writeMaintenance } from './write-maintenance.ts';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 
 /**
  * Asks the leader to drain a machine. If a drain exists, its remaining units are retried.
  * @throws {HttpError} 409 from `writeMaintenance` or `drainRefusal`
  */
 export async function writeDrain(
-  writer: Writer,
+  writer: WriteContext,
   machine: string,
   { force = false }: DrainRequest,
 ): Promise<DrainBegunBody> {
@@ -43,7 +43,7 @@ export async function writeDrain(
     machine,
     isPresent,
     result,
-    ...goodAfterMove(snapshot, unitsOn(snapshot, machine)),
+    ...unitsRolledBackByMove(snapshot, unitsOn(snapshot, machine)),
   };
 }
 

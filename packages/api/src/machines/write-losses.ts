@@ -1,11 +1,11 @@
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs, retryWithSnapshot } from '../http/retry.ts';
+import { viewCatchUpMs, retryWithSnapshot } from '../http/retry.ts';
 import { waitForView } from '../lists/list-snapshot.ts';
-import { isAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
-import { homesOn } from './homes.ts';
+import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
+import { stickyHomesOnMachine } from './homes.ts';
 
 /** How long the response waits for the leader to forget a machine. */
 const forgetMs = 10_000;
@@ -14,8 +14,8 @@ const forgetMs = 10_000;
  * Declares absent machines as lost: the brake no longer stops failover of their units. The result
  * of a machine that is present is `present`, and nothing is written for it.
  */
-export async function acceptLosses(
-  writer: Writer,
+export async function acceptMachineLosses(
+  writer: WriteContext,
   machines: readonly string[],
 ): Promise<LossesAcceptedBody> {
   const results: LossesAcceptedBody['machines'][number][] = [];
@@ -36,7 +36,7 @@ export async function acceptLosses(
  * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
  */
 export async function forgetMachine(
-  writer: Writer,
+  writer: WriteContext,
   machine: string,
   { dropsHomes = false } = {},
 ): Promise<ForgottenBody> {
@@ -45,25 +45,25 @@ export async function forgetMachine(
   const { result, revision } = await acceptLoss(writer, machine, true);
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
-  await view.atLeast(revision, catchUpMs);
+  await view.atLeast(revision, viewCatchUpMs);
   if (dropsHomes) await removeHomes(writer, machine);
   await waitForView(view, () => isLossRemoved(view, machine), forgetMs, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
-  if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
+  if (!isMachineAbsent(snapshot, machine)) throw presentError(machine, snapshot);
   return { machine, result: 'forgotten', units };
 }
 
 /** Unbinds sticky units from the machine. If musterd dies first, the request must be repeated. */
-async function removeHomes(writer: Writer, machine: string): Promise<void> {
+async function removeHomes(writer: WriteContext, machine: string): Promise<void> {
   await retryWithSnapshot(writer, busyMessage(machine), async (snapshot) => {
-    const writes = homesOn(snapshot, machine).map(({ unit, modRevision }) => ({
+    const writes = stickyHomesOnMachine(snapshot, machine).map(({ unit, modRevision }) => ({
       unit,
       home: null,
       expect: modRevision,
     }));
     if (writes.length === 0) return true;
-    if (!isAbsent(snapshot, machine)) throw presentError(machine, snapshot);
+    if (!isMachineAbsent(snapshot, machine)) throw presentError(machine, snapshot);
     return (await writer.units.writeHomes(writes)).type === 'written' ? true : null;
   });
 }
@@ -74,11 +74,15 @@ interface AcceptedLoss {
   readonly revision: Revision;
 }
 
-function acceptLoss(writer: Writer, machine: string, isForgotten: boolean): Promise<AcceptedLoss> {
+function acceptLoss(
+  writer: WriteContext,
+  machine: string,
+  isForgotten: boolean,
+): Promise<AcceptedLoss> {
   const { units, origin } = writer;
   return retryWithSnapshot<AcceptedLoss>(writer, busyMessage(machine), async (snapshot) => {
     const { revision } = snapshot;
-    if (!isAbsent(snapshot, machine)) return { result: 'present', revision };
+    if (!isMachineAbsent(snapshot, machine)) return { result: 'present', revision };
     if (!isKnown(snapshot, machine) && !(isForgotten && isMissed(snapshot, machine)))
       return { result: 'unknown', revision };
     const before = snapshot.losses.get(machine);
@@ -101,7 +105,7 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   const { settings, losses, maintenance } = snapshot;
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
   if (snapshot.keepers?.machines.includes(machine) === true) return true;
-  if (homesOn(snapshot, machine).length > 0) return true;
+  if (stickyHomesOnMachine(snapshot, machine).length > 0) return true;
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }
 

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 
 type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
@@ -11,7 +11,7 @@ type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
  * @throws {HttpError} 409 when others keep changing the record; nothing was written then
  */
 export async function writeMaintenance(
-  writer: Writer,
+  writer: WriteContext,
   machine: string,
   change: (stored: Maintenance | undefined, snapshot: ClusterSnapshot) => Content | null,
 ): Promise<{ readonly snapshot: ClusterSnapshot; readonly revision: number }> {

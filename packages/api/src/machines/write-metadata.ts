@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision } from '@muster/core';
 import { patchMetadata } from '@muster/protocol/schemas/metadata';
-import type { Writer } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 
 export interface WrittenMetadata {
@@ -21,7 +21,7 @@ const maxMetadataBytes = 256 * 1024;
  * Applies a patch to the metadata that operators have set for a machine.
  * @throws {InvalidInputError} when the result is too large to be stored
  */
-export function metadataAfter(
+export function metadataAfterPatch(
   { machines, settings }: ClusterSnapshot,
   id: string,
   patch: ReadonlyMap<string, string | null>,
@@ -40,7 +40,7 @@ export function metadataAfter(
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
 export async function writeMetadata(
-  writer: Writer,
+  writer: WriteContext,
   id: string,
   patch: ReadonlyMap<string, string | null>,
 ): Promise<WrittenMetadata> {
@@ -48,7 +48,7 @@ export async function writeMetadata(
   const message = `the settings of ${id} are being changed by others, try again`;
   return retryWithSnapshot(writer, message, async (snapshot) => {
     const settings = snapshot.settings.get(id);
-    const metadata = metadataAfter(snapshot, id, patch);
+    const metadata = metadataAfterPatch(snapshot, id, patch);
     const written = await units.writeSettings(
       { ...settings, machine: id, metadata, origin },
       settings?.modRevision ?? 0,

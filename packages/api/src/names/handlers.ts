@@ -1,13 +1,13 @@
 import { checkNote, hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
 import type { NamesBody } from '@muster/protocol';
-import type { TargetsBody } from '@muster/protocol/schemas/discovery-schemas';
+import type { PrometheusTargetsBody } from '@muster/protocol/schemas/discovery-schemas';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import type { ApiContext } from '../http/context.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { sendList, snapshotHandler } from '../lists/answer-list.ts';
-import { snapshotFor } from '../lists/list-snapshot.ts';
+import { sendList, snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import type { nameOperations } from './operations.ts';
 
 export function nameHandlers(context: ApiContext): HandlersOf<typeof nameOperations> {
@@ -15,7 +15,7 @@ export function nameHandlers(context: ApiContext): HandlersOf<typeof nameOperati
     '/v1/names': { GET: snapshotHandler(context, renderNames) },
     '/v1/targets': {
       GET: async (exchange) =>
-        sendList(exchange, toJson(renderTargets(await snapshotFor(exchange, context)))),
+        sendList(exchange, toJson(renderTargets(await snapshotForRequest(exchange, context)))),
     },
   };
 }
@@ -38,7 +38,7 @@ function renderNames(snapshot: ClusterSnapshot): NamesBody {
 /**
  * Lists the scrape targets by copy, not by group name, so that Prometheus sees one that is down.
  */
-function renderTargets(snapshot: ClusterSnapshot): TargetsBody {
+function renderTargets(snapshot: ClusterSnapshot): PrometheusTargetsBody {
   const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
   return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {
     const present = snapshot.machines.get(machine);

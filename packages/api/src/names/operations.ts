@@ -1,4 +1,7 @@
-import { namesAnswer, targetsAnswer } from '@muster/protocol/schemas/discovery-schemas';
+import {
+  namesResponse,
+  prometheusTargetsResponse,
+} from '@muster/protocol/schemas/discovery-schemas';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
@@ -6,13 +9,13 @@ export const nameOperations = {
   '/v1/names': {
     GET: snapshotOperation(
       'The names of units, and the addresses that they stand for.',
-      namesAnswer,
+      namesResponse,
     ),
   },
   '/v1/targets': {
     GET: snapshotOperation(
       "The TCP ports of all copies with a name, for Prometheus' `http_sd_configs`.",
-      targetsAnswer,
+      prometheusTargetsResponse,
     ),
   },
 } as const satisfies Operations;

@@ -11,7 +11,7 @@ const maxUrlLength = 4000;
  * Merges a request into the stored settings of notifications.
  * @throws {InvalidInputError} whose message never quotes a URL, which may be a secret
  */
-export function decideSettings(
+export function decideNotifySettings(
   request: NotifyRequest,
   stored: Stored | null,
   { units, origin }: { readonly units: ClusterSnapshot['units']; readonly origin: Origin },

@@ -2,16 +2,16 @@ import { ConflictError, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision } from '@muster/core';
 import type { NotifyBody, NotifyRequest, NotifyTestBody } from '@muster/protocol';
 import { notifyRequest } from '@muster/protocol/schemas/notify-schemas';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import { writerOf } from '../http/context.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
-import { catchUpMs } from '../http/retry.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
-import { decideSettings } from './decide-settings.ts';
+import { decideNotifySettings } from './decide-settings.ts';
 import type { notifyOperations } from './operations.ts';
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
@@ -24,21 +24,21 @@ export function notifyHandlers(
   test: NotifyTest | undefined,
 ): HandlersOf<typeof notifyOperations> {
   const { units } = context;
-  const answerWrite = async ({ res }: Exchange, revision: Revision | null): Promise<void> => {
+  const answerWrite = async ({ res }: HttpExchange, revision: Revision | null): Promise<void> => {
     if (revision === null)
       throw new ConflictError('somebody else has just changed the notifications: try again');
-    sendJson(res, 200, render(await (await units.cluster()).atLeast(revision, catchUpMs)));
+    sendJson(res, 200, render(await (await units.cluster()).atLeast(revision, viewCatchUpMs)));
   };
   return {
     '/v1/notify': {
       GET: snapshotHandler(context, render),
       PATCH: async (exchange) => {
-        const { origin } = writerOf(exchange, context);
+        const { origin } = writeContextOf(exchange, context);
         const request = await readRequest(exchange);
         const stored = await units.notify.read();
         const snapshot = (await units.cluster()).snapshot();
-        assertHeeded(snapshot, request.format === 'chat' ? 'chat' : 'notify');
-        const { settings, urls } = decideSettings(request, stored, {
+        assertFeatureSupported(snapshot, request.format === 'chat' ? 'chat' : 'notify');
+        const { settings, urls } = decideNotifySettings(request, stored, {
           units: snapshot.units,
           origin,
         });
@@ -67,7 +67,7 @@ function render({ revision, notify, notified }: ClusterSnapshot): NotifyBody {
   return { revision, settings, ...progress };
 }
 
-async function readRequest(exchange: Exchange): Promise<NotifyRequest> {
+async function readRequest(exchange: HttpExchange): Promise<NotifyRequest> {
   const body = await readSecretBody(exchange, notifyRequest, maxBodyBytes);
   if (body !== null) return body;
   throw new InvalidInputError(

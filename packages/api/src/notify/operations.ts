@@ -6,24 +6,24 @@ export const notifyOperations = {
   '/v1/notify': {
     GET: snapshotOperation(
       'The settings of notifications without their URLs, and what is not delivered.',
-      schemas.notifyAnswer,
+      schemas.notifyResponse,
     ),
     PATCH: {
       summary: 'Turns notifications on, or changes their settings.',
       body: schemas.notifyRequest,
-      answers: { 200: schemas.notifyAnswer },
+      responses: { 200: schemas.notifyResponse },
       errors: ['conflict', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns notifications off, and forgets the URLs and all unsent changes.',
-      answers: { 200: schemas.notifyAnswer },
+      responses: { 200: schemas.notifyResponse },
       errors: ['conflict'],
     },
   },
   '/v1/notify/test': {
     POST: {
       summary: 'Sends a message without changes from this machine, and calls the heartbeat.',
-      answers: { 200: schemas.notifyTestAnswer },
+      responses: { 200: schemas.notifyTestResponse },
       errors: ['conflict'],
     },
   },

@@ -9,39 +9,39 @@ import type {
 import { mayHaveTrees } from '@muster/core/files';
 import { isHeld } from '@muster/core/recovery';
 import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
-import { withoutLimits } from '../access/deployer-rights.ts';
-import { bytesOf } from '../access/hourly-budgets.ts';
-import { holdTrees } from '../files/check-texts.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import type { Budget } from '../http/exchange.ts';
+import { noLimitsError } from '../access/deployer-rights.ts';
+import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
+import { pinTrees } from '../files/check-texts.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import type { WriteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs, retryOnConflict } from '../http/retry.ts';
-import { withClaim } from '../routes/claim-hosts.ts';
-import { changeOfRevision } from '../routes/routing-change.ts';
+import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { withRouteHostClaim } from '../routes/claim-hosts.ts';
+import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
-import type { Draft } from './draft.ts';
-import { destroyDuringHold, passesHold } from './held-revisions.ts';
-import { wasUndone } from './next-revision.ts';
-import { forecastOf, placementOf, plannedMachines } from './placements.ts';
-import type { Forecast } from './placements.ts';
+import type { RevisionDraft } from './draft.ts';
+import { destroyDuringHold, isAllowedDuringHold } from './held-revisions.ts';
+import { wasRevisionUndone } from './next-revision.ts';
+import { forecastRollout, plannedPlacementOf, plannedMachines } from './placements.ts';
+import type { RolloutForecast } from './placements.ts';
 import { planWarnings } from './plan-warnings.ts';
-import { refusalsOf } from './refusals.ts';
+import { reasonsToRefuseApply } from './refusals.ts';
 import { planId, unitChanges } from './unit-changes.ts';
-import { textsIn } from './wanted-units.ts';
+import { unitFilesOfRevision } from './wanted-units.ts';
 
 export interface ProjectWriter {
   readonly units: UnitRegistry;
   readonly explainer: Explainer;
   readonly origin: Origin;
   /** The hourly write budget. It is set only for a deployer. */
-  readonly budget?: Budget | undefined;
+  readonly budget?: WriteBudget | undefined;
 }
 
 /** Caches the last plan, so that the apply after it need not check and place the units again. */
 const lastPlans = new WeakMap<
   ClusterSnapshot,
-  { readonly reader: UnitFileReader; readonly id: string; readonly forecast: Forecast }
+  { readonly reader: UnitFileReader; readonly id: string; readonly forecast: RolloutForecast }
 >();
 
 const keptRevisions = 10;
@@ -61,12 +61,12 @@ export async function planProject(
   const draft = draftRevision(snapshot, name, request, reader);
   const { project, wanted, next } = draft;
   const changes = unitChanges(draft);
-  const forecast = forecastOf(explainer, draft);
+  const forecast = forecastRollout(explainer, draft);
   const { early, preview } = forecast;
   const id = planId(draft, changes);
   lastPlans.set(snapshot, { reader, id, forecast });
   const warningsOf = planWarnings(draft);
-  const placements = new Map(preview.units.map((each) => [each.unit, placementOf(each)]));
+  const placements = new Map(preview.units.map((each) => [each.unit, plannedPlacementOf(each)]));
   const plan: ProjectPlanBody = {
     revision: snapshot.revision,
     project: name,
@@ -77,8 +77,8 @@ export async function planProject(
     origin: withCommit(origin, draft),
     subject: wanted.subject ?? null,
     restores: wanted.restores ?? null,
-    ...(isHeld(snapshot.restore) && passesHold(request) ? { isHeld: true as const } : {}),
-    ...(wasUndone(snapshot, name, wanted.units) ? { wasUndone: true as const } : {}),
+    ...(isHeld(snapshot.restore) && isAllowedDuringHold(request) ? { isHeld: true as const } : {}),
+    ...(wasRevisionUndone(snapshot, name, wanted.units) ? { wasUndone: true as const } : {}),
     changes: changes.map((change) => {
       const { unit } = change;
       const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;
@@ -94,12 +94,12 @@ export async function planProject(
       return { ...placed, warnings: [...change.warnings, ...warningsOf(placed)] };
     }),
     others: preview.others,
-    refusals: refusalsOf(draft, forecast),
+    refusals: reasonsToRefuseApply(draft, forecast),
   };
   return review?.(draft.limits === null ? request : withStoredFiles(draft), plan) ?? plan;
 }
 
-function withStoredFiles({ request: { units = [] }, wanted }: Draft): ProjectRequest {
+function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): ProjectRequest {
   const fileOf = (name: string) => wanted.files.get(wanted.units.get(name)?.hash ?? '') ?? '';
   return {
     units: units.map((unit) =>
@@ -128,12 +128,15 @@ export async function applyProject(
     const draft = draftRevision(snapshot, name, asked, last?.reader ?? new UnitFileReader());
     const { project, next } = draft;
     const isPlanned = last !== undefined && last.id === asked.plan;
-    const forecast = isPlanned ? last.forecast : forecastOf(writer.explainer, draft);
+    const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, draft);
     assertAllowed(draft, forecast);
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
-    budget?.spend('etcd', bytesOf(next.isNeeded ? next.units.size : 0, files.values()));
-    await holdTrees(units, textsIn(draft.wanted.units, files));
+    budget?.spend(
+      'etcd',
+      bytesChargedForUnits(next.isNeeded ? next.units.size : 0, files.values()),
+    );
+    await pinTrees(units, unitFilesOfRevision(draft.wanted.units, files));
     // Skip files with trees, which `pinTrees` has stored. Written late, they could name lost trees.
     await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
@@ -150,10 +153,10 @@ export async function applyProject(
 function switchTo(
   units: UnitRegistry,
   change: RevisionSwitch,
-  draft: Draft,
+  draft: RevisionDraft,
 ): Promise<Revision | null> {
   if (change.revision === null) return units.projects.switchTo(change);
-  return withClaim(units, changeOfRevision(draft), (claim) =>
+  return withRouteHostClaim(units, routingChangeOfRevision(draft), (claim) =>
     units.projects.switchTo(change, claim),
   );
 }
@@ -164,15 +167,15 @@ async function currentSnapshot(
   name: string,
 ): Promise<ClusterSnapshot> {
   const [view, revision] = await Promise.all([units.cluster(), units.projects.modRevision(name)]);
-  const snapshot = await view.atLeast(Math.max(1, revision), catchUpMs);
+  const snapshot = await view.atLeast(Math.max(1, revision), viewCatchUpMs);
   // If the limits were removed since the access check, the deployer's units would run as root.
-  if (budget !== undefined && !snapshot.limits.has(name)) throw withoutLimits(name);
+  if (budget !== undefined && !snapshot.limits.has(name)) throw noLimitsError(name);
   return snapshot;
 }
 
-function assertAllowed(draft: Draft, forecast: Forecast): void {
-  if (draft.next.isNeeded) assertHeeded(draft.snapshot, 'projects');
-  const [first, ...more] = refusalsOf(draft, forecast);
+function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
+  if (draft.next.isNeeded) assertFeatureSupported(draft.snapshot, 'projects');
+  const [first, ...more] = reasonsToRefuseApply(draft, forecast);
   if (first !== undefined) {
     throw new HttpError(
       409,
@@ -189,7 +192,7 @@ function assertAllowed(draft: Draft, forecast: Forecast): void {
 }
 
 /** Files that the current revision does not use are rewritten, to protect them from collection. */
-function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, string> {
+function filesToStore({ snapshot, last, wanted }: RevisionDraft): ReadonlyMap<string, string> {
   const used = new Set([...(last?.units.values() ?? [])].map(({ hash }) => hash));
   return new Map(
     [...wanted.files].filter(([hash]) => !used.has(hash) || !snapshot.files.has(hash)),
@@ -198,8 +201,8 @@ function filesToStore({ snapshot, last, wanted }: Draft): ReadonlyMap<string, st
 
 function switchOf(
   { origin }: ProjectWriter,
-  draft: Draft,
-  { first, needRoom, handovers, preview }: Forecast,
+  draft: RevisionDraft,
+  { first, needRoom, handovers, preview }: RolloutForecast,
 ): RevisionSwitch {
   const { snapshot, project } = draft;
   const { number, units, adopted } = draft.next;
@@ -230,14 +233,14 @@ function switchOf(
       planned: plannedMachines(preview),
     },
     expired,
-    passesHold: passesHold(draft.request),
+    passesHold: isAllowedDuringHold(draft.request),
     limitsRevision: draft.limits?.modRevision,
   };
 }
 
 /** Records the hash that a sync has applied, even if no new revision is needed. */
 function withSynced(
-  { request: { sync }, project }: Draft,
+  { request: { sync }, project }: RevisionDraft,
   change: RevisionSwitch | null,
 ): RevisionSwitch | null {
   if (sync === undefined || sync.hash === project.synced) return change;
@@ -245,6 +248,6 @@ function withSynced(
   return { ...whole, project: { ...whole.project, synced: sync.hash } };
 }
 
-function withCommit(origin: Origin, { wanted: { commit } }: Draft): Origin {
+function withCommit(origin: Origin, { wanted: { commit } }: RevisionDraft): Origin {
   return commit === undefined ? origin : { ...origin, commit };
 }

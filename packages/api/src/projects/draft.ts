@@ -8,17 +8,17 @@ import type {
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
-import { assertSourcesBound } from '../files/check-texts.ts';
+import { assertSourcesHaveTrees } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
 import { storedLimits } from '../limits/decide-limits.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';
 import type { NextRevision } from './next-revision.ts';
-import { textsIn, wantedUnits } from './wanted-units.ts';
-import type { Wanted } from './wanted-units.ts';
+import { unitFilesOfRevision, wantedUnits } from './wanted-units.ts';
+import type { WantedProjectContent } from './wanted-units.ts';
 
 /** A revision that is not stored yet, with what the leader would write for it. */
-export interface Draft extends DueUnits {
+export interface RevisionDraft extends DueUnits {
   readonly snapshot: ClusterSnapshot;
   readonly request: ProjectRequest;
   readonly reader: UnitFileReader;
@@ -28,7 +28,7 @@ export interface Draft extends DueUnits {
   readonly last: ProjectRevision | null;
   /** Null if the project is not confined. */
   readonly limits: StoredLimits | null;
-  readonly wanted: Wanted;
+  readonly wanted: WantedProjectContent;
   readonly next: NextRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
@@ -46,7 +46,7 @@ export function draftRevision(
   name: string,
   request: ProjectRequest,
   reader: UnitFileReader,
-): Draft {
+): RevisionDraft {
   const stored = readProject(snapshot, name);
   const unwritten = stored.unwritten.filter((unit) => !isDestroyedInHold(snapshot, unit));
   const project = { ...stored, unwritten };
@@ -57,7 +57,7 @@ export function draftRevision(
   }
   const limits = storedLimits(snapshot, name);
   const wanted = wantedUnits(snapshot, project, request, { reader, limits });
-  assertSourcesBound(snapshot, textsIn(wanted.units, wanted.files));
+  assertSourcesHaveTrees(snapshot, unitFilesOfRevision(wanted.units, wanted.files));
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });

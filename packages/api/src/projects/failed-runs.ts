@@ -15,7 +15,11 @@ type Row = RolloutBody['units'][number] & { readonly isUnderWay: boolean };
 type Rollback = NonNullable<NonNullable<Row['failure']>['rollback']>;
 
 /** Adds to a rollout's row which invocation of the unit failed, and the state of its rollback. */
-export function withFailure(snapshot: ClusterSnapshot, revision: ProjectRevision, row: Row): Row {
+export function withFailureDetails(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  row: Row,
+): Row {
   if (row.state !== 'failed' && row.state !== 'waiting') return row;
   const unit = snapshot.units.get(row.unit);
   const stored = storedFailure(snapshot, revision, row.unit);

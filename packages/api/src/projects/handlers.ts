@@ -1,23 +1,27 @@
 import { projectName, projectRequest } from '@muster/protocol/schemas/project-schemas';
-import { writerOf } from '../http/context.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { applyProject, planProject } from './apply-project.ts';
-import { passesHold } from './held-revisions.ts';
+import { isAllowedDuringHold } from './held-revisions.ts';
 import type { projectOperations } from './operations.ts';
 import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';
 
 export function projectHandlers(context: ApiContext): HandlersOf<typeof projectOperations> {
   const { explainer } = context;
-  const read = async (exchange: Exchange): Promise<Parameters<typeof applyProject>> => {
+  const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
     const request = checkBody(projectRequest, await readJson(exchange));
-    return [{ ...writerOf(exchange, context), budget: exchange.budget }, nameIn(exchange), request];
+    return [
+      { ...writeContextOf(exchange, context), budget: exchange.budget },
+      nameIn(exchange),
+      request,
+    ];
   };
   return {
     '/v1/projects': {
@@ -43,7 +47,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       ),
       POST: async (exchange) => {
         const [writer, name, request] = await read(exchange);
-        if (!passesHold(request)) await writer.units.assertNotHeld();
+        if (!isAllowedDuringHold(request)) await writer.units.assertNotHeld();
         const body = await applyProject(writer, name, request);
         sendJson(exchange.res, body.hasChanges ? 202 : 200, body);
       },
@@ -51,6 +55,6 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
   };
 }
 
-function nameIn({ params }: Exchange): string {
+function nameIn({ params }: HttpExchange): string {
   return checkBody(projectName, params['project'], 'the name of a project');
 }

@@ -2,10 +2,10 @@ import type { Origin, UnitRegistry } from '@muster/core';
 import { isHeld, previewAcceptance, RestoreHeldError, startsUnit } from '@muster/core/recovery';
 import type { ProjectRequest } from '@muster/protocol';
 import { destroyUnits } from '../units/destroy-units.ts';
-import type { Draft } from './draft.ts';
+import type { RevisionDraft } from './draft.ts';
 
 /** Whether a request is allowed during the hold after a restore: only a manual undo or destroy. */
-export function passesHold({ undo, destroy, sync }: ProjectRequest): boolean {
+export function isAllowedDuringHold({ undo, destroy, sync }: ProjectRequest): boolean {
   return sync === undefined && (undo !== undefined || destroy === true);
 }
 
@@ -15,7 +15,7 @@ export function passesHold({ undo, destroy, sync }: ProjectRequest): boolean {
  */
 export async function destroyDuringHold(
   { units, origin }: { readonly units: UnitRegistry; readonly origin: Origin },
-  { snapshot, request, destroyed, predecessors }: Draft,
+  { snapshot, request, destroyed, predecessors }: RevisionDraft,
 ): Promise<void> {
   if (!isHeld(snapshot.restore) || destroyed.length === 0) return;
   const { copies } = previewAcceptance(snapshot);

@@ -1,13 +1,13 @@
 import { dueUnits, firstFewSentences, templateOf } from '@muster/core';
 import { confineUnit, limitsIn } from '@muster/core/confinement';
-import { liveFiles, withGoodFiles } from '../limits/live-files.ts';
-import { quotaRefusals, usedBy } from '../limits/quota.ts';
-import { outsiderProblem } from '../limits/trespass.ts';
-import type { Draft } from './draft.ts';
-import { textsIn } from './wanted-units.ts';
+import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
+import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
+import { unconfinedUnitProblem } from '../limits/violations.ts';
+import type { RevisionDraft } from './draft.ts';
+import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** Returns why a draft exceeds its project's limits, or uses a confined project's resources. */
-export function limitRefusals(draft: Draft): string[] {
+export function limitRefusals(draft: RevisionDraft): string[] {
   const { snapshot, limits, wanted, next, due } = draft;
   if (!next.isNeeded) return [];
   const units = limits === null ? due : [...due, ...lateInstances(draft)];
@@ -15,7 +15,7 @@ export function limitRefusals(draft: Draft): string[] {
   if (limits === null) {
     const owners = limitsIn(snapshot);
     return firstFewSentences(
-      written.flatMap((unit) => outsiderProblem(owners, unit) ?? []),
+      written.flatMap((unit) => unconfinedUnitProblem(owners, unit) ?? []),
       String,
     );
   }
@@ -24,17 +24,17 @@ export function limitRefusals(draft: Draft): string[] {
     .filter(({ name }) => !wanted.units.has(name))
     .flatMap(({ name, text }) => confineUnit(name, text, limits, null).refusals)
     .map(({ unit, message }) => `${unit} stays without --prune, and ${message}`);
-  const live = liveFiles(snapshot, limits.project);
-  const listed = textsIn(wanted.units, wanted.files).map(({ name, file }) => ({
+  const live = unitFilesInUse(snapshot, limits.project);
+  const listed = unitFilesOfRevision(wanted.units, wanted.files).map(({ name, file }) => ({
     name,
     text: file,
   }));
   return [
     ...firstFewSentences(ofUnlisted, String),
     ...quotaRefusals(limits, {
-      before: usedBy(live),
-      during: usedBy([...live, ...withGoodFiles(snapshot, written)]),
-      after: usedBy(listed),
+      before: quotaUsageOfFiles(live),
+      during: quotaUsageOfFiles([...live, ...withLastGoodFiles(snapshot, written)]),
+      after: quotaUsageOfFiles(listed),
     }),
   ];
 }
@@ -43,7 +43,12 @@ export function limitRefusals(draft: Draft): string[] {
  * Until the switch, the leader can still create instances of the last revision. Those that the new
  * one neither lists nor prunes then get the new file of their template.
  */
-function lateInstances({ snapshot, project, last, next }: Draft): { name: string; hash: string }[] {
+function lateInstances({
+  snapshot,
+  project,
+  last,
+  next,
+}: RevisionDraft): { name: string; hash: string }[] {
   if (last === null) return [];
   return dueUnits(snapshot, project, last).due.flatMap(({ name, current }) => {
     const template = next.units.get(templateOf(name) ?? '');

@@ -13,7 +13,7 @@ import type {
 import { isHeld, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectRequest } from '@muster/protocol';
 
-export type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
+type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
 
 /** The facts that a revision is decided from. */
 interface Basis extends RevisionOptions {
@@ -100,7 +100,7 @@ export function isDestroyedInHold(
 }
 
 /** Whether the latest revision with exactly these units was followed by an undo. */
-export function wasUndone(
+export function wasRevisionUndone(
   { projectRevisions }: ClusterSnapshot,
   project: string,
   wanted: ReadonlyMap<string, WantedUnit>,
@@ -151,7 +151,7 @@ function adoptedUnits({ snapshot, project, last, wanted, adopt }: Basis): Map<st
   for (const unit of snapshot.units.values()) {
     const { name, createRevision } = unit;
     if (adopt !== true && unfinished.get(name) !== createRevision) continue;
-    if (isClaimed(snapshot, project.name, wanted, unit)) adopted.set(name, createRevision);
+    if (isClaimedByProject(snapshot, project.name, wanted, unit)) adopted.set(name, createRevision);
   }
   return adopted;
 }
@@ -170,7 +170,7 @@ function unfinishedAdoptions(
  * Whether the directory claims a unit from outside the project, by its name or its template. An
  * instance that another project has adopted from this one stays there.
  */
-export function isClaimed(
+export function isClaimedByProject(
   { units }: ClusterSnapshot,
   project: string,
   wanted: ReadonlyMap<string, WantedUnit>,

@@ -1,9 +1,12 @@
 import { factsOf, isJobDone, runContentOf, templateOf } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
-import type { Draft } from './draft.ts';
+import type { RevisionDraft } from './draft.ts';
 
 /** Adds to a plan's changes the warnings about jobs that will not run, or will run again. */
-export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]): UnitChangeBody[] {
+export function withOnceNotes(
+  draft: RevisionDraft,
+  changes: readonly UnitChangeBody[],
+): UnitChangeBody[] {
   const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
   let followers: ReadonlyMap<string, string> | undefined;
   return changes.map((change) => {
@@ -38,7 +41,7 @@ export function withOnceNotes(draft: Draft, changes: readonly UnitChangeBody[]):
  * Finds a dropped job that has run the same content, other than an instance of the same template.
  */
 function formerName(
-  { snapshot, next }: Draft,
+  { snapshot, next }: RevisionDraft,
   unit: string,
   content: string | null,
 ): string | null {
@@ -51,7 +54,7 @@ function formerName(
 }
 
 /** Maps each unit to a unit of the project that names it in `After=`. */
-function followersOf({ wanted }: Draft): ReadonlyMap<string, string> {
+function followersOf({ wanted }: RevisionDraft): ReadonlyMap<string, string> {
   const followers = new Map<string, string>();
   for (const [name, { hash }] of wanted.units) {
     const text = wanted.files.get(hash);

@@ -16,13 +16,13 @@ export const projectOperations = {
   '/v1/projects': {
     GET: snapshotOperation(
       'All projects, and how far their rollouts are.',
-      projects.projectsAnswer,
+      projects.projectsResponse,
     ),
   },
   '/v1/projects/{project}': {
     GET: snapshotOperation(
       'The rollout of the present revision, unit by unit.',
-      projects.rolloutAnswer,
+      projects.rolloutResponse,
       ['not-found'],
     ),
   },
@@ -32,17 +32,17 @@ export const projectOperations = {
       deployers: 'revision',
       summary: 'What an apply would do. Nothing is written.',
       body: projects.projectRequest,
-      answers: { 200: projects.projectPlanAnswer },
+      responses: { 200: projects.projectPlanResponse },
       errors: planErrors,
     },
   },
   '/v1/projects/{project}/revisions': {
-    GET: snapshotOperation('The stored revisions.', projects.revisionsAnswer, ['not-found']),
+    GET: snapshotOperation('The stored revisions.', projects.revisionsResponse, ['not-found']),
     POST: {
       deployers: 'revision',
       summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',
       body: projects.projectRequest,
-      answers: { 200: projects.appliedAnswer, 202: projects.appliedAnswer },
+      responses: { 200: projects.projectAppliedResponse, 202: projects.projectAppliedResponse },
       errors: [...planErrors, 'conflict', 'older-version', 'restore-held', 'store-full'],
     },
   },

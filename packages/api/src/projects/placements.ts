@@ -8,9 +8,9 @@ import type {
   Unit,
 } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
-import type { Draft } from './draft.ts';
+import type { RevisionDraft } from './draft.ts';
 import { planHandovers } from './plan-handovers.ts';
-import type { Place } from './plan-handovers.ts';
+import type { PlannedCopy } from './plan-handovers.ts';
 
 /** Bounds the total of units in the previews of `unitsInTheWay`. Each plans the whole cluster. */
 const maxPlannedUnits = 20_000;
@@ -19,7 +19,7 @@ const maxReasons = 3;
 /** Previews where a draft's units would be placed if the given units were destroyed. */
 function previewDraft(
   explainer: Explainer,
-  { snapshot, project, wanted, due, homes }: Draft,
+  { snapshot, project, wanted, due, homes }: RevisionDraft,
   destroyed: readonly string[],
   destroyedLater: readonly string[] = [],
 ): Preview {
@@ -50,7 +50,7 @@ function previewDraft(
 }
 
 /** The effects that a rollout would have on the machines. */
-export interface Forecast {
+export interface RolloutForecast {
   /** The units that are destroyed before the others are up. */
   readonly early: ReadonlySet<string>;
   /** The units in `early` that are destroyed to make room for the units in `needRoom`. */
@@ -61,7 +61,7 @@ export interface Forecast {
   readonly preview: Preview;
 }
 
-export function forecastOf(explainer: Explainer, draft: Draft): Forecast {
+export function forecastRollout(explainer: Explainer, draft: RevisionDraft): RolloutForecast {
   const inherited = draft.destroyed.filter((name) => draft.predecessors.has(name));
   const room = unitsInTheWay(explainer, draft, inherited);
   const early = new Set([...inherited, ...room.first]);
@@ -72,7 +72,7 @@ export function forecastOf(explainer: Explainer, draft: Draft): Forecast {
 /** Maps each unit to the machine that it would newly get. Units that get several are left out. */
 export function plannedMachines({ units, others }: Preview): Map<string, string> {
   const taken = [
-    ...units.map((each) => ({ unit: each.unit, takes: placementOf(each)?.machines ?? [] })),
+    ...units.map((each) => ({ unit: each.unit, takes: plannedPlacementOf(each)?.machines ?? [] })),
     ...others,
   ];
   return new Map(
@@ -89,9 +89,9 @@ export function plannedMachines({ units, others }: Preview): Map<string, string>
  */
 function unitsInTheWay(
   explainer: Explainer,
-  draft: Draft,
+  draft: RevisionDraft,
   inherited: readonly string[],
-): Pick<Forecast, 'first' | 'needRoom' | 'handovers'> {
+): Pick<RolloutForecast, 'first' | 'needRoom' | 'handovers'> {
   const { snapshot } = draft;
   const nothing = { first: new Set<string>(), needRoom: [], handovers: [] };
   // An unplaced unit is a candidate too, because it could take the room that another one frees.
@@ -144,13 +144,13 @@ function unitsInTheWay(
   return { first: new Set(first), needRoom: [...needRoom], handovers };
 }
 
-function placesOf({ unit, machines }: Explanation): Place[] {
+function placesOf({ unit, machines }: Explanation): PlannedCopy[] {
   return machines
     .filter(({ verdict }) => verdict === 'takes' || verdict === 'holds')
     .map(({ machine }) => ({ unit, machine }));
 }
 
-export function placementOf({
+export function plannedPlacementOf({
   status,
   reason,
   machines,

@@ -2,7 +2,7 @@ import { groupBy, groupNameOf, isHolder, splitStep } from '@muster/core';
 import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
 
 /** A copy of a new or changed unit in a preview. */
-export interface Place {
+export interface PlannedCopy {
   readonly unit: string;
   readonly machine: string;
 }
@@ -18,7 +18,7 @@ const maxPairings = 50;
 export function planHandovers(
   snapshot: ClusterSnapshot,
   first: readonly string[],
-  placesWithout: (destroyed: readonly string[]) => readonly Place[],
+  placesWithout: (destroyed: readonly string[]) => readonly PlannedCopy[],
 ): Handover[] {
   const all = placesWithout(first);
   const before = placesWithout([]);
@@ -26,7 +26,7 @@ export function planHandovers(
   const local = placesBeyond(all, before, ({ unit, machine }) => `${groupNameOf(unit)} ${machine}`);
   const old = [...groupBy(first, groupNameOf).keys()];
   const newcomers = [...new Set(gained.map(({ unit }) => groupNameOf(unit)))];
-  const countIn = (places: readonly Place[], group: string): number =>
+  const countIn = (places: readonly PlannedCopy[], group: string): number =>
     places.filter(({ unit }) => groupNameOf(unit) === group).length;
   const needing = (group: string): string[] => {
     if (old.length === 1 || newcomers.length === 1 || old.length > maxPairings) return newcomers;
@@ -58,10 +58,10 @@ export function planHandovers(
 
 /** Returns the places gained. Only counts are compared, as any instance may get any place. */
 function placesBeyond(
-  after: readonly Place[],
-  before: readonly Place[],
-  keyOf: (place: Place) => string,
-): Place[] {
+  after: readonly PlannedCopy[],
+  before: readonly PlannedCopy[],
+  keyOf: (place: PlannedCopy) => string,
+): PlannedCopy[] {
   const had = groupBy(before, keyOf);
   return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
 }
@@ -78,7 +78,7 @@ function holdersOf({ assignments, machines }: ClusterSnapshot, name: string): st
  */
 function stepsByMachine(
   endsOn: ReadonlyMap<string, readonly string[]>,
-  places: readonly Place[],
+  places: readonly PlannedCopy[],
 ): HandoverStep[] | null {
   const placesOn = [...groupBy(places, ({ machine }) => machine)];
   if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;

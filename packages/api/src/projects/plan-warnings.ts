@@ -1,21 +1,25 @@
 import { isHolder, storedFacts } from '@muster/core';
 import { placesOfTrees } from '@muster/core/files';
 import type { UnitChangeBody } from '@muster/protocol';
-import { holdersOf } from '../files/holders.ts';
+import { machinesWithTree } from '../files/holders.ts';
 import { lostRouteWarnings } from '../routes/lost-routes.ts';
 import { routeWarnings } from '../routes/route-warnings.ts';
-import { changeOfRevision } from '../routes/routing-change.ts';
+import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
-import { unmatchedPeers } from '../units/unmatched-peers.ts';
-import type { Draft } from './draft.ts';
+import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
+import type { RevisionDraft } from './draft.ts';
 import { sharedDataWarnings } from './shared-data.ts';
 
 /** Returns a function that warns of what a change means for data, routes and the next failover. */
-export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[] {
+export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => string[] {
   const { snapshot, wanted, due, destroyed, predecessors } = draft;
   const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
-  const peers = unmatchedPeers(snapshot, { units: due, files: wanted.files, destroyed });
-  const routing = changeOfRevision(draft);
+  const peers = unmatchedMachineOfWarnings(snapshot, {
+    units: due,
+    files: wanted.files,
+    destroyed,
+  });
+  const routing = routingChangeOfRevision(draft);
   const ofRoutes = routeWarnings(snapshot, routing);
   const ofLostRoutes = lostRouteWarnings(snapshot, routing);
   const ofSharedData = sharedDataWarnings(draft);
@@ -40,7 +44,7 @@ export function planWarnings(draft: Draft): (change: UnitChangeBody) => string[]
   const ofFiles = ({ unit }: UnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
     return placesOfTrees(wanted.files.get(hashes.get(unit) ?? '') ?? '')
-      .filter(([, digest]) => holdersOf(snapshot, digest).length === 0)
+      .filter(([, digest]) => machinesWithTree(snapshot, digest).length === 0)
       .map(
         ([place]) =>
           `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,

@@ -11,21 +11,24 @@ import {
   templateOf,
 } from '@muster/core';
 import type { Preview } from '@muster/core';
-import { ignoredOption, olderVersionProblem } from '../http/assert-heeded.ts';
-import { decideClaim } from '../routes/decide-claim.ts';
-import { changeOfRevision } from '../routes/routing-change.ts';
-import type { Draft } from './draft.ts';
+import { unsupportedOptionProblem, olderVersionProblem } from '../http/assert-supported.ts';
+import { decideRouteHostClaim } from '../routes/decide-claim.ts';
+import { routingChangeOfRevision } from '../routes/routing-change.ts';
+import type { RevisionDraft } from './draft.ts';
 import { limitRefusals } from './limit-refusals.ts';
-import { isClaimed } from './next-revision.ts';
-import type { Forecast } from './placements.ts';
+import { isClaimedByProject } from './next-revision.ts';
+import type { RolloutForecast } from './placements.ts';
 import { onceProblem } from '../units/once-files.ts';
-import { homeName } from '../units/sticky-files.ts';
+import { homeMachineName } from '../units/sticky-files.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
 
 /** Says why a draft must not be applied, in one sentence for each reason. */
-export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] {
+export function reasonsToRefuseApply(
+  draft: RevisionDraft,
+  forecast: RolloutForecast,
+): readonly string[] {
   const { preview, first } = forecast;
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
@@ -34,23 +37,25 @@ export function refusalsOf(draft: Draft, forecast: Forecast): readonly string[] 
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
-    ...(draft.next.isNeeded ? decideClaim(draft.snapshot, changeOfRevision(draft)).refusals : []),
+    ...(draft.next.isNeeded
+      ? decideRouteHostClaim(draft.snapshot, routingChangeOfRevision(draft)).refusals
+      : []),
     beyondBudget(draft, forecast),
     tooMany(draft, first),
   ];
   return reasons.filter((reason) => reason !== null);
 }
 
-function ignoredFile({ snapshot, due, wanted }: Draft): string | null {
+function ignoredFile({ snapshot, due, wanted }: RevisionDraft): string | null {
   const fresh = due.filter(({ current, hash }) => current?.hash !== hash);
-  return ignoredOption(
+  return unsupportedOptionProblem(
     snapshot,
     fresh.map(({ name, hash }) => [name, wanted.files.get(hash)]),
   );
 }
 
 /** Refuses misspelt options. One that the stored file already has must not block later deploys. */
-function newTypos({ snapshot, due, wanted, request }: Draft): string[] {
+function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
   if (request.force === true || request.units === undefined) return [];
   const files = new Map(
     due
@@ -72,7 +77,7 @@ function typosIn(text: string | undefined): string[] {
   return misspeltOptions(parseIfValid(text) ?? { options: [] });
 }
 
-function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string | null {
+function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
   const problem = predecessor === undefined ? null : olderVersionProblem(snapshot, 'heirs');
   return problem === null
     ? null
@@ -82,7 +87,10 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: Draft): string |
 /**
  * Refuses to end a unit for its renamed replacement if the machine with the data cannot run that.
  */
-function strandedHeirs({ snapshot, homes, destroyed }: Draft, { units }: Preview): string[] {
+function strandedHeirs(
+  { snapshot, homes, destroyed }: RevisionDraft,
+  { units }: Preview,
+): string[] {
   return units.flatMap((explanation) => {
     const { unit, status, machines } = explanation;
     const home = homes.get(unit);
@@ -92,18 +100,26 @@ function strandedHeirs({ snapshot, homes, destroyed }: Draft, { units }: Preview
     const there = machines.find(({ machine }) => machine === home?.machine);
     if (home == null || ended === undefined) return [];
     if (status !== 'pending' || there?.verdict !== 'refuses') return [];
-    return `${unit} takes over the data of ${ended}, but cannot run on ${homeName(snapshot, home)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
+    return `${unit} takes over the data of ${ended}, but cannot run on ${homeMachineName(snapshot, home)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
   });
 }
 
-function brokenOnce({ snapshot, due, wanted, destroyed }: Draft): string | null {
+function brokenOnce({ snapshot, due, wanted, destroyed }: RevisionDraft): string | null {
   const files = new Map<string, string | null>(destroyed.map((name) => [name, null]));
   for (const { name, current, hash } of due)
     if (current?.hash !== hash) files.set(name, wanted.files.get(hash) ?? null);
   return onceProblem(snapshot, files);
 }
 
-function foreignUnits({ snapshot, project, last, next, request, due, blocked }: Draft): string[] {
+function foreignUnits({
+  snapshot,
+  project,
+  last,
+  next,
+  request,
+  due,
+  blocked,
+}: RevisionDraft): string[] {
   const sentences = [...blocked].map(([name, why]) => {
     return `${name} ${why}: ${snapshot.units.has(name) ? '--adopt takes it over' : 'remove that with etcdctl'}`;
   });
@@ -112,7 +128,7 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
     const template = templateOf(unit.name);
     if (template === null || next.units.has(unit.name) || last?.units.has(template) === true)
       continue;
-    if (!isClaimed(snapshot, project.name, next.units, unit)) continue;
+    if (!isClaimedByProject(snapshot, project.name, next.units, unit)) continue;
     sentences.push(`${unit.name} ${ownerPhrase(unit)}: --adopt takes it over with its template`);
   }
   for (const { name, current } of due) {
@@ -130,7 +146,10 @@ function foreignUnits({ snapshot, project, last, next, request, due, blocked }: 
 /**
  * Refuses a handover step that exceeds `MaxUnavailable=`, because the leader would never make it.
  */
-function beyondBudget({ snapshot, next, wanted }: Draft, { handovers }: Forecast): string | null {
+function beyondBudget(
+  { snapshot, next, wanted }: RevisionDraft,
+  { handovers }: RolloutForecast,
+): string | null {
   if (handovers.length === 0 || !next.isNeeded) return null;
   const content = { units: next.units, files: wanted.files };
   const sizeOf = groupSizes(snapshot, content);
@@ -144,7 +163,7 @@ function beyondBudget({ snapshot, next, wanted }: Draft, { handovers }: Forecast
  * Refuses a revision that would destroy more units than `--most` or the default allows.
  * @param first - the units that end early, because new ones need their places
  */
-function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
+function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | null {
   const { snapshot, project, request, next, destroyed } = draft;
   if (request.destroy === true || !next.isNeeded) return null;
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
@@ -163,7 +182,14 @@ function tooMany(draft: Draft, first: ReadonlySet<string>): string | null {
  * one with the same instance name, and any other unit one with the same file. Instances count only
  * if their template goes too, and sticky units only if their data is taken over.
  */
-function renamedCount({ snapshot, project, last, next, destroyed, predecessors }: Draft): number {
+function renamedCount({
+  snapshot,
+  project,
+  last,
+  next,
+  destroyed,
+  predecessors,
+}: RevisionDraft): number {
   const keyOf = (name: string, hash: string | undefined): string => {
     const { instance, type } = parseUnitName(name);
     return `${instance === null ? hash : `@${instance}`}.${type}`;

@@ -10,12 +10,12 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
-import { changedUnits, rolloutUnits } from './rollout-units.ts';
+import { progressOfChangedUnits, rolloutProgressByUnit } from './rollout-units.ts';
 import type { RolloutUnit } from './rollout-units.ts';
-import { noSuchProject } from './wanted-units.ts';
+import { noSuchProjectError } from './wanted-units.ts';
 
 type Summary = ProjectsBody['projects'][number];
-type Standing = Pick<Summary, 'state' | 'why' | 'stuckAt'>;
+type Status = Pick<Summary, 'state' | 'why' | 'stuckAt'>;
 type Source = Pick<Summary, 'number' | 'origin' | 'subject' | 'restores'>;
 
 /** Caches the list, which may need a scheduler model, and is used for the causes too. */
@@ -28,7 +28,9 @@ export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer):
   const projects = [...snapshot.projects.values()].flatMap((project) => {
     const revision = wantedRevision(snapshot, project);
     if (revision === null) return [];
-    const units = isRolledOut(project) ? [] : rolloutUnits(snapshot, explainer, project, revision);
+    const units = isRolledOut(project)
+      ? []
+      : rolloutProgressByUnit(snapshot, explainer, project, revision);
     return [summaryOf(snapshot, project, revision, units)];
   });
   projects.sort((a, b) => (a.project < b.project ? -1 : 1));
@@ -41,7 +43,7 @@ export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer):
 export function stuckRollingChanges(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
-): (Standing & { readonly group: string })[] {
+): (Status & { readonly group: string })[] {
   const isOutside = ({ rolling, project }: Unit): boolean => {
     const owner = project && snapshot.projects.get(project.name);
     return rolling !== undefined && (owner === undefined || isRolledOut(owner));
@@ -58,9 +60,11 @@ export function stuckRollingChanges(
   // Skip groups in which a unit is changing. They are not stuck, and this saves a scheduler model.
   const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
   return [
-    ...groupBy(changedUnits(snapshot, explainer, halted.flat()), ({ unit }) => groupNameOf(unit)),
+    ...groupBy(progressOfChangedUnits(snapshot, explainer, halted.flat()), ({ unit }) =>
+      groupNameOf(unit),
+    ),
   ]
-    .map(([group, units]) => ({ group, ...standingOf(snapshot, units) }))
+    .map(([group, units]) => ({ group, ...rolloutStatusOf(snapshot, units) }))
     .filter(({ stuckAt }) => stuckAt !== undefined && stuckAt.code !== 'leader-too-old');
 }
 
@@ -71,12 +75,12 @@ export function renderRollout(
   name: string,
 ): RolloutBody {
   const project = snapshot.projects.get(name);
-  if (project === undefined) throw noSuchProject(snapshot, name);
+  if (project === undefined) throw noSuchProjectError(snapshot, name);
   const revision = wantedRevision(snapshot, project);
   if (revision === null) {
     throw new NotFoundError(`revision ${project.revision} of project ${name} cannot be read`);
   }
-  const units = rolloutUnits(snapshot, explainer, project, revision);
+  const units = rolloutProgressByUnit(snapshot, explainer, project, revision);
   return {
     revision: snapshot.revision,
     ...summaryOf(snapshot, project, revision, units),
@@ -123,10 +127,10 @@ function summaryOf(
   const common = { project: project.name, synced: project.synced ?? null, ...sourceOf(revision) };
   if (isRolledOut(project))
     return { ...common, state: 'done', why: null, since: project.doneAt ?? null };
-  return { ...common, ...standingOf(snapshot, units), since: revision.origin.at ?? null };
+  return { ...common, ...rolloutStatusOf(snapshot, units), since: revision.origin.at ?? null };
 }
 
-function standingOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): Standing {
+function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): Status {
   const { leader } = snapshot;
   if (leader === null) return { state: 'rolling', why: 'there is no leader' };
   if (olderMachines(snapshot, 'projects').includes(leader.machine)) {

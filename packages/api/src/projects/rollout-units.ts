@@ -14,9 +14,9 @@ import {
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
 import { keptNote, outlivesOrder } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
-import { areChangesHeeded } from '../changes/failed-file.ts';
-import { withFailure } from './failed-runs.ts';
-import { placementOf, pruneHint } from './placements.ts';
+import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
+import { withFailureDetails } from './failed-runs.ts';
+import { plannedPlacementOf, pruneHint } from './placements.ts';
 
 export type RolloutUnit = RolloutBody['units'][number] & {
   /** True if the unit makes progress without anybody's intervention. */
@@ -24,19 +24,19 @@ export type RolloutUnit = RolloutBody['units'][number] & {
 };
 
 /** Returns the progress of each unit of a rollout, from the `unitProgress` that the leader uses. */
-export function rolloutUnits(
+export function rolloutProgressByUnit(
   stored: ClusterSnapshot,
   explainer: Explainer,
   project: Project,
   revision: ProjectRevision,
 ): RolloutUnit[] {
-  const isHeeded = areChangesHeeded(stored);
+  const isSupported = leaderSupportsChangeRecords(stored);
   const snapshot =
-    isHeeded || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
+    isSupported || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
   const rows = new Map(
-    changedUnits(snapshot, explainer, changed, revision).map((row) => [row.unit, row]),
+    progressOfChangedUnits(snapshot, explainer, changed, revision).map((row) => [row.unit, row]),
   );
   const set = (
     unit: string,
@@ -89,7 +89,7 @@ export function rolloutUnits(
     }
   }
   return [...rows.values()]
-    .map((row) => withFailure(snapshot, revision, row))
+    .map((row) => withFailureDetails(snapshot, revision, row))
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
@@ -116,7 +116,7 @@ function addOwedRuns(
   }
 }
 
-export function changedUnits(
+export function progressOfChangedUnits(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
   units: readonly Unit[],
@@ -161,7 +161,7 @@ function refusedEverywhere(
   return new Map(
     refused.map((each) => [
       each.unit,
-      `no machine can take it: ${placementOf(each)?.reason ?? each.reason}${pruneHint(each, revision)}`,
+      `no machine can take it: ${plannedPlacementOf(each)?.reason ?? each.reason}${pruneHint(each, revision)}`,
     ]),
   );
 }

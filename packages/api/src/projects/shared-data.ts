@@ -8,7 +8,7 @@ import {
   templateOf,
 } from '@muster/core';
 import type { UnitFacts } from '@muster/core';
-import type { Draft } from './draft.ts';
+import type { RevisionDraft } from './draft.ts';
 
 /** A unit as it will be after the change. */
 interface Member {
@@ -19,7 +19,7 @@ interface Member {
 }
 
 /** Returns a function that warns of the data directories that a changed unit shares by mistake. */
-export function sharedDataWarnings(draft: Draft): (unit: string) => string[] {
+export function sharedDataWarnings(draft: RevisionDraft): (unit: string) => string[] {
   const { snapshot, wanted, next, due, destroyed, predecessors } = draft;
   const project = draft.project.name;
   if (!due.some(({ name, hash }) => storedFacts(wanted, name, hash).data.length > 0))

@@ -13,9 +13,9 @@ import {
 import type { DueUnit, Unit, UnitFile } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { UnitChangeBody } from '@muster/protocol';
-import type { Draft } from './draft.ts';
+import type { RevisionDraft } from './draft.ts';
 import { withOnceNotes } from './once-changes.ts';
-import { supplyWarnings } from '../credentials/credential-uses.ts';
+import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
   isAdopted: false,
@@ -34,7 +34,7 @@ const keptByHand = 'kept since the restore';
 const handVerbs = { inactive: 'unloaded', loaded: 'stopped', launched: 'started' } as const;
 
 /** Describes what a draft would do to each unit, but not where units would go. Pure. */
-export function unitChanges(draft: Draft): UnitChangeBody[] {
+export function unitChanges(draft: RevisionDraft): UnitChangeBody[] {
   const { snapshot, project, next, due, blocked } = draft;
   const changes = new Map<string, UnitChangeBody>();
   const sizes = groupSizes(draft);
@@ -60,7 +60,10 @@ export function unitChanges(draft: Draft): UnitChangeBody[] {
 }
 
 /** Hashes the actions of a plan, so that an apply can detect a change. Placement is left out. */
-export function planId({ project, due }: Draft, changes: readonly UnitChangeBody[]): string {
+export function planId(
+  { project, due }: RevisionDraft,
+  changes: readonly UnitChangeBody[],
+): string {
   const hashes = new Map(due.map(({ name, current, hash }) => [name, [current?.hash, hash]]));
   const acts = changes
     .filter(({ action }) => action !== 'keep' && action !== 'leave')
@@ -78,12 +81,16 @@ export function planId({ project, due }: Draft, changes: readonly UnitChangeBody
     .slice(0, 7);
 }
 
-function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>): UnitChangeBody {
+function written(
+  draft: RevisionDraft,
+  due: DueUnit,
+  sizes: ReadonlyMap<string, number>,
+): UnitChangeBody {
   const { snapshot, reader, wanted, next } = draft;
   const { name, current, hash, desiredState } = due;
   const text = wanted.files.get(hash) ?? '';
   const { isGlobal, warnings } = reader.check(name, text);
-  const unset = desiredState === 'inactive' ? [] : supplyWarnings(snapshot, name, text);
+  const unset = desiredState === 'inactive' ? [] : unitCredentialWarnings(snapshot, name, text);
   const isAdopted = next.adopted.has(name);
   // A hand-added instance stays, so it is reported only if it loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name, hash);
@@ -133,20 +140,20 @@ function written(draft: Draft, due: DueUnit, sizes: ReadonlyMap<string, number>)
 /**
  * Returns the files that the copies run. After a restore or an unfinished rollout they may be old.
  */
-function hashesInUse({ snapshot }: Draft, { name, hash }: Unit): string[] {
+function hashesInUse({ snapshot }: RevisionDraft, { name, hash }: Unit): string[] {
   const kept = keptCopiesOf(snapshot, name);
   const copies = kept.length > 0 ? kept : [...(snapshot.assignments.get(name)?.values() ?? [])];
   return copies.length === 0 ? [hash] : [...new Set(copies.map((copy) => copy.hash))].sort();
 }
 
 /** A stored file that cannot be read counts as empty, so that every option is shown as changed. */
-function fileOf({ snapshot, wanted, reader }: Draft, hash: string): UnitFile {
+function fileOf({ snapshot, wanted, reader }: RevisionDraft, hash: string): UnitFile {
   const parsed = reader.read(wanted.files.get(hash) ?? snapshot.files.get(hash) ?? '');
   return parsed instanceof UnitFileSyntaxError ? { options: [] } : parsed.file;
 }
 
 /** Maps each template to the number of launched instances that it would have. */
-function groupSizes({ snapshot, due }: Draft): ReadonlyMap<string, number> {
+function groupSizes({ snapshot, due }: RevisionDraft): ReadonlyMap<string, number> {
   const all = new Map(
     [...snapshot.units.values(), ...due].map((unit) => [unit.name, unit.desiredState]),
   );
@@ -163,7 +170,7 @@ function groupSizes({ snapshot, due }: Draft): ReadonlyMap<string, number> {
  * @param hash - the file that the unit is about to get. A copy kept with this file loses nothing.
  */
 function changeByHand(
-  { snapshot, project, last, next }: Draft,
+  { snapshot, project, last, next }: RevisionDraft,
   name: string,
   hash?: string,
 ): string | null {

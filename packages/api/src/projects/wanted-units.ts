@@ -12,14 +12,14 @@ import {
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import type { ProjectLimits } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
-import type { NewText } from '../files/check-texts.ts';
+import type { NewUnitFile } from '../files/check-texts.ts';
 import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { confineUnits } from '../limits/confine-units.ts';
 import type { UnitFileReader } from '../units/check-requests.ts';
 
 /** The units that a request wants a project to have, and where they come from. */
-export interface Wanted extends Pick<ProjectRevision, 'subject' | 'restores'> {
+export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 'restores'> {
   readonly units: ReadonlyMap<string, WantedUnit>;
   /** The normalised file of each unit, by hash. */
   readonly files: ReadonlyMap<string, string>;
@@ -42,7 +42,7 @@ export function wantedUnits(
   project: Project,
   { units, undo, destroy, commit }: ProjectRequest,
   reading: Reading,
-): Wanted {
+): WantedProjectContent {
   if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
     throw new InvalidInputError('body must have exactly one of units, undo and destroy');
   }
@@ -52,7 +52,7 @@ export function wantedUnits(
     const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
     return { ...read, commit: commit.id, subject };
   }
-  if (project.revision === 0) throw noSuchProject(snapshot, project.name);
+  if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
   const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));
   const homed = filesThatLoseHomes(snapshot, earlier);
@@ -72,7 +72,7 @@ export function wantedUnits(
  */
 function filesThatLoseHomes(
   snapshot: ClusterSnapshot,
-  { units, files }: Wanted,
+  { units, files }: WantedProjectContent,
 ): Map<string, string> {
   const texts = new Map<string, string>();
   for (const [name, { hash }] of units) {
@@ -85,14 +85,17 @@ function filesThatLoseHomes(
 }
 
 /** Pairs each unit with its file. Units whose file is not in `files` are left out. */
-export function textsIn(units: Wanted['units'], files: Wanted['files']): NewText[] {
+export function unitFilesOfRevision(
+  units: WantedProjectContent['units'],
+  files: WantedProjectContent['files'],
+): NewUnitFile[] {
   return [...units].flatMap(([name, { hash }]) => {
     const file = files.get(hash);
     return file === undefined ? [] : { name, hash, file };
   });
 }
 
-export function noSuchProject({ projects }: ClusterSnapshot, name: string): NotFoundError {
+export function noSuchProjectError({ projects }: ClusterSnapshot, name: string): NotFoundError {
   const known = [...projects.keys()].sort().slice(0, 10).join(', ');
   return new NotFoundError(
     `there is no project ${name}${known === '' ? '' : `; the projects are: ${known}`}`,
@@ -103,7 +106,7 @@ function readUnits(
   snapshot: ClusterSnapshot,
   requested: readonly RequestedUnit[],
   { reader, limits }: Reading,
-): Wanted {
+): WantedProjectContent {
   if (requested.length > maxProjectUnits) {
     throw new InvalidInputError(
       `a project has at most ${maxProjectUnits} units, and this one has ${requested.length}: split it`,
@@ -175,7 +178,7 @@ function earlierRevision(
 function restored(
   snapshot: ClusterSnapshot,
   { number, units, origin, subject }: ProjectRevision,
-): Wanted {
+): WantedProjectContent {
   const files = new Map<string, string>();
   for (const [name, { hash }] of units) {
     const text = snapshot.files.get(hash);

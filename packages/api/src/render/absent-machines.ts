@@ -2,7 +2,7 @@ import type { ClusterSnapshot, Loss } from '@muster/core';
 import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
 
 /** Returns the absent machines that have assignments or a `loss` record, sorted by id. */
-export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
+export function renderAbsentMachines(snapshot: ClusterSnapshot): AbsentMachineBody[] {
   const { assignments, losses, brake } = snapshot;
   const held = new Map([...losses.keys()].map((machine) => [machine, 0]));
   for (const byMachine of assignments.values()) {
@@ -12,7 +12,7 @@ export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
     }
   }
   return [...held]
-    .filter(([id]) => isAbsent(snapshot, id))
+    .filter(([id]) => isMachineAbsent(snapshot, id))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([id, units]) => {
       const loss = losses.get(id) ?? null;
@@ -27,11 +27,11 @@ export function renderAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
 }
 
 /**
- * Like `renderAbsent`, with host names. Do not use it for `/v1/machines`, where musterctl 0.1.0
+ * Like `renderAbsentMachines`, with host names. Do not use it for `/v1/machines`, where musterctl 0.1.0
  * takes each row that has a `hostname` for a present machine.
  */
-export function renderNamedAbsent(snapshot: ClusterSnapshot): AbsentMachineBody[] {
-  return renderAbsent(snapshot).map((each) => ({
+export function renderAbsentWithHostnames(snapshot: ClusterSnapshot): AbsentMachineBody[] {
+  return renderAbsentMachines(snapshot).map((each) => ({
     ...each,
     hostname: lastHostname(snapshot, each.id),
   }));
@@ -52,7 +52,7 @@ export function renderBrake({ brake }: ClusterSnapshot): BrakeBody {
 }
 
 /** A machine whose presence record cannot be parsed counts as present. */
-export function isAbsent({ machines, corrupt }: ClusterSnapshot, id: string): boolean {
+export function isMachineAbsent({ machines, corrupt }: ClusterSnapshot, id: string): boolean {
   return !machines.has(id) && !corrupt.some(({ key }) => key.endsWith(`/machine/${id}`));
 }
 

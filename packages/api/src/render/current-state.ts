@@ -19,7 +19,7 @@ export interface UnitRecords {
  * Whether the machine reported this state after it carried out the assignment. An older state says
  * nothing about the assignment.
  */
-export function doesAnswer(
+export function isStateForAssignment(
   state: UnitState | undefined,
   assignment: Assignment,
 ): state is UnitState {
@@ -30,7 +30,7 @@ export function doesAnswer(
  * Returns the assignments of the machines that are to run the unit. Assignments from before the
  * unit was destroyed and created again do not count.
  */
-export function holders({ unit, assignments }: UnitRecords): Assignment[] {
+export function currentHolders({ unit, assignments }: UnitRecords): Assignment[] {
   return [...assignments.values()].filter(
     (each) => isHolder(each) && each.incarnation === unit.createRevision,
   );
@@ -42,8 +42,8 @@ export function holders({ unit, assignments }: UnitRecords): Assignment[] {
  */
 export function deriveCurrentState(records: UnitRecords): DesiredState {
   let current: DesiredState = 'inactive';
-  for (const assignment of holders(records)) {
-    if (!doesAnswer(records.states.get(assignment.machine), assignment)) continue;
+  for (const assignment of currentHolders(records)) {
+    if (!isStateForAssignment(records.states.get(assignment.machine), assignment)) continue;
     if (assignment.desiredState === 'loaded') return 'loaded';
     current = 'launched';
   }

@@ -23,21 +23,24 @@ export function renderDrain(
     of: moved + units.length - staying,
     why:
       task?.state === 'draining'
-        ? (machineObstacle(snapshot, machine) ?? unitObstacle(units))
+        ? (machineDrainBlocker(snapshot, machine) ?? unitDrainBlocker(units))
         : null,
     units,
   };
 }
 
 /** Returns why no unit can leave the machine now, or null if nothing blocks that. */
-export function machineObstacle({ machines, leader }: ClusterSnapshot, id: string): string | null {
+export function machineDrainBlocker(
+  { machines, leader }: ClusterSnapshot,
+  id: string,
+): string | null {
   const machine = machines.get(id);
   if (leader === null) return 'there is no leader';
   if (machine === undefined) return 'the machine is absent';
   return machine.awaySince === null ? null : 'musterd was stopped there';
 }
 
-function unitObstacle(units: readonly UnitDeparture[]): string | null {
+function unitDrainBlocker(units: readonly UnitDeparture[]): string | null {
   const waiting = units.find(({ type }) => type === 'waits');
   return waiting === undefined ? null : `${waiting.unit}: ${waiting.reason ?? ''}`;
 }
@@ -50,7 +53,7 @@ export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
 }
 
 /** Renders a machine's drain or reboot for the list of machines. */
-export function renderTask(task: MachineTask | undefined): MachineBody['task'] {
+export function renderMaintenanceTask(task: MachineTask | undefined): MachineBody['task'] {
   if (task === undefined) return null;
   const { type, state, since, origin } = task;
   return { type, state, since, origin };

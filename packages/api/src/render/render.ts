@@ -34,17 +34,17 @@ import type {
   UnitStateBody,
 } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { renderBrake, renderNamedAbsent } from './absent-machines.ts';
+import { renderBrake, renderAbsentWithHostnames } from './absent-machines.ts';
 import {
   deriveCurrentState,
-  doesAnswer,
+  isStateForAssignment,
   recordsInSnapshot,
   recordsOfDetail,
 } from './current-state.ts';
 import type { UnitRecords } from './current-state.ts';
-import { renderTask } from './drain.ts';
+import { renderMaintenanceTask } from './drain.ts';
 import { renderPolicy, renderRebalance } from './policy.ts';
-import { renderFailures } from './unit-failure.ts';
+import { renderRescheduleFailures } from './unit-failure.ts';
 
 export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   const bodies: UnitBody[] = [];
@@ -61,7 +61,7 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
 
 function failuresIn({ placements, files }: ClusterSnapshot, unit: Unit): FailuresBody | null {
   const failures = placements.get(unit.name)?.failures ?? null;
-  return renderFailures(unit, files.get(unit.hash) ?? null, failures);
+  return renderRescheduleFailures(unit, files.get(unit.hash) ?? null, failures);
 }
 
 function renderUnit(
@@ -87,7 +87,7 @@ function renderUnit(
     perMachine: perMachine ?? {},
     failures,
     ...renderKept(records.states),
-    ...renderOwner(records.unit),
+    ...renderOwningProject(records.unit),
     origin,
     revision: modRevision,
   };
@@ -99,7 +99,7 @@ function renderKept(states: UnitRecords['states']): Pick<UnitBody, 'keptOn'> {
   return keptOn.length === 0 ? {} : { keptOn: keptOn.sort() };
 }
 
-export function renderOwner({
+export function renderOwningProject({
   project,
 }: {
   readonly project?: Unit['project'];
@@ -119,10 +119,10 @@ function descriptionIn(text: string | null): string | null {
   return line === '' ? null : line;
 }
 
-export function renderDetail(detail: UnitDetail): UnitDetailBody {
+export function renderUnitDetail(detail: UnitDetail): UnitDetailBody {
   const { unit, assignments, states } = recordsOfDetail(detail);
   const text = detail.file;
-  const failures = renderFailures(unit, text, detail.failures);
+  const failures = renderRescheduleFailures(unit, text, detail.failures);
   const facts = factsOf(unit.name, text);
   return {
     ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
@@ -190,7 +190,7 @@ function renderState(
     unit !== null &&
     assignment !== undefined &&
     assignment.incarnation === unit.createRevision &&
-    doesAnswer(state, assignment);
+    isStateForAssignment(state, assignment);
   return {
     unit: state.unit,
     machine,
@@ -244,7 +244,7 @@ export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
       bootId: machine.bootId,
       awaySince: machine.awaySince,
       cordon: snapshot.maintenance.get(machine.id)?.cordon ?? null,
-      task: renderTask(snapshot.maintenance.get(machine.id)?.task),
+      task: renderMaintenanceTask(snapshot.maintenance.get(machine.id)?.task),
       units: unitCounts.get(machine.id) ?? 0,
     }));
 }
@@ -301,7 +301,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     policy: renderPolicy(snapshot),
     rebalance: renderRebalance(snapshot),
     brake: renderBrake(snapshot),
-    absent: renderNamedAbsent(snapshot),
+    absent: renderAbsentWithHostnames(snapshot),
     corrupt: snapshot.corrupt,
     problems: problems.sort((a, b) => compare(a.unit, b.unit) || compare(a.machine, b.machine)),
     ...renderOlder(snapshot),
@@ -354,7 +354,7 @@ function compare(a: string, b: string): number {
 }
 
 /** Returns for each present machine the sum of what the units assigned to it reserve. */
-export function allocatedByMachine({
+function allocatedByMachine({
   machines,
   assignments,
   files,

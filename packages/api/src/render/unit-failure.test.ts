@@ -2,7 +2,7 @@ import { failurePhrase } from '@muster/core';
 import type { Unit, UnitState } from '@muster/core';
 import type { FailuresBody } from '@muster/protocol';
 import { state as up } from '../testing/active-unit.ts';
-import { renderFailures } from './unit-failure.ts';
+import { renderRescheduleFailures } from './unit-failure.ts';
 
 const failed: Partial<UnitState> = { activeState: 'failed', subState: 'failed' };
 const twice: FailuresBody = { attempts: 2, limit: 2, isExhausted: true, machines: ['m1', 'm2'] };
@@ -76,7 +76,7 @@ test.each([
   ['4', { limit: 4, isExhausted: false }],
   ['infinity', { limit: null, isExhausted: false }],
 ])('with RescheduleLimit=%s', (limit, expected) => {
-  expect(renderFailures(unit, text(limit), stored)).toEqual({
+  expect(renderRescheduleFailures(unit, text(limit), stored)).toEqual({
     attempts: 3,
     machines: ['m1'],
     ...expected,
@@ -84,6 +84,6 @@ test.each([
 });
 
 test('failures from before the unit was last changed do not count', () => {
-  expect(renderFailures({ ...unit, modRevision: 6 }, text('4'), stored)).toBeNull();
-  expect(renderFailures(unit, text('4'), null)).toBeNull();
+  expect(renderRescheduleFailures({ ...unit, modRevision: 6 }, text('4'), stored)).toBeNull();
+  expect(renderRescheduleFailures(unit, text('4'), null)).toBeNull();
 });

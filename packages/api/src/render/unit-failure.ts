@@ -6,7 +6,7 @@ import type { FailuresBody } from '@muster/protocol';
  * Returns the stored failures of a unit with `Reschedule=`, and the limit from its unit file.
  * Returns null if it has not failed since its last change.
  */
-export function renderFailures(
+export function renderRescheduleFailures(
   unit: Unit,
   text: string | null,
   failures: PlacementFailures | null,

@@ -1,7 +1,7 @@
 import { some } from '@muster/core';
 import { startsUnit } from '@muster/core/recovery';
-import type { AcceptedBody, AcceptRequest, RestoreBody } from '@muster/protocol';
-import type { Writer } from '../http/context.ts';
+import type { RestoreAcceptedBody, AcceptRestoreRequest, RestoreBody } from '@muster/protocol';
+import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderRestore } from './render-restore.ts';
@@ -11,10 +11,10 @@ import { renderRestore } from './render-restore.ts';
  * @throws {HttpError} 409 when it is refused, or when more would happen than the operator has seen
  */
 export async function acceptRestore(
-  writer: Writer,
-  seen: AcceptRequest,
+  writer: WriteContext,
+  seen: AcceptRestoreRequest,
   refusal: string | null,
-): Promise<AcceptedBody> {
+): Promise<RestoreAcceptedBody> {
   const { units, origin } = writer;
   const message = 'the restore is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {
@@ -29,7 +29,10 @@ export async function acceptRestore(
 }
 
 /** Refuses if more machines are missing, or more units would start, than the operator has seen. */
-function assertNoWorse({ missing, copies, hostnames }: RestoreBody, seen: AcceptRequest): void {
+function assertNoWorse(
+  { missing, copies, hostnames }: RestoreBody,
+  seen: AcceptRestoreRequest,
+): void {
   const [lost, starting] = [new Set(seen.missing), new Set(seen.starting)];
   const gone = missing.filter((id) => !lost.has(id)).map((id) => hostnames[id] ?? id);
   if (gone.length > 0) throw stale(`more machines are missing by now: ${some(gone)}`);

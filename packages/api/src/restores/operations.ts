@@ -6,29 +6,29 @@ export const restoreOperations = {
   '/v1/restore': {
     GET: snapshotOperation(
       'What the end of the hold after a restore will do, or which units are kept.',
-      schemas.restoreAnswer,
+      schemas.restoreResponse,
     ),
   },
   '/v1/restore/accept': {
     POST: {
       summary: 'Has the leader end the hold (202), unless more would happen than the request says.',
-      body: schemas.acceptRequest,
-      answers: { 202: schemas.acceptedAnswer },
+      body: schemas.acceptRestoreRequest,
+      responses: { 202: schemas.restoreAcceptedResponse },
       errors: ['conflict', 'not-now', 'stale-plan', 'store-full'],
     },
   },
   '/v1/kept/release': {
     POST: {
       summary: 'Lets the records of the cluster win over kept copies (202).',
-      body: schemas.releaseRequest,
-      answers: { 202: schemas.releasedAnswer },
+      body: schemas.releaseKeptCopiesRequest,
+      responses: { 202: schemas.keptCopiesReleasedResponse },
       errors: ['store-full'],
     },
   },
   '/v1/machines/{id}/kept-files': {
     GET: {
       summary: 'The unit files that a machine has kept. That machine answers.',
-      answers: { 200: schemas.keptFilesAnswer },
+      responses: { 200: schemas.keptFilesResponse },
       errors: ['machine-absent', 'machine-unreachable'],
     },
   },
@@ -36,7 +36,7 @@ export const restoreOperations = {
     GET: {
       roles: ['server'],
       summary: 'The unit files that this machine has kept. For other daemons.',
-      answers: { 200: schemas.keptFilesAnswer },
+      responses: { 200: schemas.keptFilesResponse },
       isLocal: true,
     },
   },

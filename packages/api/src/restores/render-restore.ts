@@ -44,7 +44,9 @@ export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null)
 }
 
 /** Returns a refusal if a second copy of the cluster is running, and otherwise null. */
-export async function refusalOf(servers: ServerSource | undefined): Promise<string | null> {
+export async function restoreAcceptanceBlocker(
+  servers: ServerSource | undefined,
+): Promise<string | null> {
   const survey = await servers?.recent(surveyLimitMs);
   const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
   const addresses = strayAddresses(reports, 'two-clusters');

@@ -2,10 +2,10 @@ import { Mutex } from '@muster/core';
 import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
 import type { HostClaim } from '@muster/core/routes';
 import { HttpError } from '../http/http-error.ts';
-import { catchUpMs, retryOnConflict } from '../http/retry.ts';
-import { describeTrespass, networkTrespass } from '../limits/trespass.ts';
-import { decideClaim } from './decide-claim.ts';
-import { changeOfWrites, concernsRoutes } from './routing-change.ts';
+import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { describeConfinementViolation, findPortOrHostViolation } from '../limits/violations.ts';
+import { decideRouteHostClaim } from './decide-claim.ts';
+import { routingChangeOfWrites, concernsRoutes } from './routing-change.ts';
 import type { RoutingChange } from './routing-change.ts';
 
 /** An attempt is repeated only after another claim has succeeded, so this is no busy loop. */
@@ -17,19 +17,19 @@ const queues = new WeakMap<UnitRegistry, Mutex>();
  * Checks that a change may use its route hosts, and returns the claim to store. Writes nothing.
  * @throws {HttpError} 409 when the change is refused
  */
-export async function prepareClaim(
+export async function prepareRouteHostClaim(
   registry: UnitRegistry,
   change: RoutingChange,
 ): Promise<HostClaim> {
   const [view, lastClaim] = await Promise.all([registry.cluster(), registry.lastClaim()]);
-  const snapshot = await view.atLeast(Math.max(1, lastClaim), catchUpMs);
-  const { owners, refusals } = decideClaim(snapshot, change);
+  const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpMs);
+  const { owners, refusals } = decideRouteHostClaim(snapshot, change);
   if (refusals[0] !== undefined) throw new HttpError(409, 'refused', refusals[0]);
   // Check the limits again. If they change later still, the write fails on `last-claim`.
   for (const { name, project, facts } of change.units) {
-    const trespass = networkTrespass(snapshot.limits, facts);
+    const trespass = findPortOrHostViolation(snapshot.limits, facts);
     if (trespass !== null && trespass.project !== project)
-      throw new HttpError(409, 'refused', describeTrespass(name, trespass));
+      throw new HttpError(409, 'refused', describeConfinementViolation(name, trespass));
   }
   return { lastClaim, owners };
 }
@@ -39,7 +39,7 @@ export async function prepareClaim(
  * @param write - gets no claim if the change needs none. It returns null after a conflict.
  * @throws {HttpError} 409 when the change is refused
  */
-export function withClaim<T>(
+export function withRouteHostClaim<T>(
   registry: UnitRegistry,
   change: RoutingChange,
   write: (claim?: HostClaim) => Promise<T | null>,
@@ -47,7 +47,7 @@ export function withClaim<T>(
   if (!concernsRoutes(change)) return write();
   let tried: Revision | null = null;
   const attempt = async (): Promise<{ readonly written: T | null } | null> => {
-    const claim = await prepareClaim(registry, change);
+    const claim = await prepareRouteHostClaim(registry, change);
     // If no other claim has come first, the conflict has another cause, which the caller handles.
     if (claim.lastClaim === tried) return { written: null };
     tried = claim.lastClaim;
@@ -63,13 +63,13 @@ export function withClaim<T>(
  * Like `UnitRegistry.write`, but also claims the hosts of the units' routes.
  * @param fresh - the writes to check, which include all that bring a new file
  */
-export async function writeClaiming(
+export async function writeUnitsClaimingHosts(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
   fresh: readonly UnitWrite[],
 ): Promise<readonly UnitWriteResult[]> {
   const written = new Map<UnitWrite, UnitWriteResult>();
-  await withClaim(registry, changeOfWrites(fresh), async (claim) => {
+  await withRouteHostClaim(registry, routingChangeOfWrites(fresh), async (claim) => {
     const left = writes.filter((write) => !written.has(write));
     const results = await registry.write(left, claim);
     for (const [i, write] of left.entries())

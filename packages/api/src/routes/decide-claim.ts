@@ -11,8 +11,8 @@ import { keptCopiesOf } from '@muster/core/recovery';
 import { findProxy, haproxyMismatch, hostUses, routeKey } from '@muster/core/routes';
 import type { HostClaim, HostUse } from '@muster/core/routes';
 import { matchingMachines } from '../render/global-machines.ts';
-import { changeOfRevision, concernsRoutes } from './routing-change.ts';
-import type { NextUnit, RoutingChange } from './routing-change.ts';
+import { routingChangeOfRevision, concernsRoutes } from './routing-change.ts';
+import type { UnitToStore, RoutingChange } from './routing-change.ts';
 
 const maxRoutes = 2000;
 const maxEntryMachines = 20;
@@ -26,7 +26,10 @@ interface ClaimDecision extends Pick<HostClaim, 'owners'> {
  * Decides whether units may have their routes or be the proxy. Only what a change adds is refused,
  * so that a cluster that already breaks a rule can still be deployed to and corrected.
  */
-export function decideClaim(snapshot: ClusterSnapshot, change: RoutingChange): ClaimDecision {
+export function decideRouteHostClaim(
+  snapshot: ClusterSnapshot,
+  change: RoutingChange,
+): ClaimDecision {
   if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
   const coming = unitsOfRollouts(snapshot, change.project);
   const uses = [...[...hostUses(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
@@ -45,16 +48,16 @@ export function decideClaim(snapshot: ClusterSnapshot, change: RoutingChange): C
 }
 
 /** Returns the units that the leader still has to write, with instances that no revision lists. */
-function unitsOfRollouts(snapshot: ClusterSnapshot, except: string | undefined): NextUnit[] {
+function unitsOfRollouts(snapshot: ClusterSnapshot, except: string | undefined): UnitToStore[] {
   return [...snapshot.projects.values()].flatMap((project) => {
     const revision = wantedRevision(snapshot, project);
     if (revision === null || project.name === except || isRolledOut(project)) return [];
     const { due } = dueUnits(snapshot, project, revision);
-    return changeOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
+    return routingChangeOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
   });
 }
 
-function usesOf({ name: unit, project, facts }: NextUnit): HostUse[] {
+function usesOf({ name: unit, project, facts }: UnitToStore): HostUse[] {
   return (facts.routing.routes ?? []).map((route) => ({ ...route, unit, project, source: 'unit' }));
 }
 
@@ -62,7 +65,7 @@ function usesOf({ name: unit, project, facts }: NextUnit): HostUse[] {
 function ownedUses(
   snapshot: ClusterSnapshot,
   uses: readonly HostUse[],
-  coming: readonly NextUnit[],
+  coming: readonly UnitToStore[],
   change: RoutingChange,
 ): Map<string, HostUse[]> {
   const next = new Map([...coming, ...change.units].map(({ name, project }) => [name, project]));
@@ -128,9 +131,9 @@ function belongsTo({ project, unit, source }: HostUse): string {
 function secondProxy(
   snapshot: ClusterSnapshot,
   change: RoutingChange,
-  coming: readonly NextUnit[],
+  coming: readonly UnitToStore[],
 ): string | null {
-  const proxiesIn = (units: readonly Pick<NextUnit, 'name' | 'facts'>[]): string[] =>
+  const proxiesIn = (units: readonly Pick<UnitToStore, 'name' | 'facts'>[]): string[] =>
     units
       .filter(({ name, facts }) => facts.routing.proxy && !parseUnitName(name).isTemplate)
       .map(({ name }) => name);
@@ -164,7 +167,7 @@ function tooManyRoutes(uses: readonly HostUse[], change: RoutingChange): string 
   return `the cluster would have ${after} routes, and its limit is ${maxRoutes}: remove some lines Route=, or destroy units that are not needed`;
 }
 
-function tooManyEntries(snapshot: ClusterSnapshot, unit: NextUnit): string | null {
+function tooManyEntries(snapshot: ClusterSnapshot, unit: UnitToStore): string | null {
   const { name, desiredState, facts } = unit;
   if (facts.routing.proxy === undefined || desiredState !== 'launched') return null;
   const { length } = [...matchingMachines(facts.requirements, snapshot)].filter(

@@ -6,9 +6,9 @@ import type { ClusterAccess } from '../access/cluster-access.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { peerUnreachable } from '../http/peers.ts';
+import { peerUnreachableError } from '../http/peers.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import type { routeOperations } from './operations.ts';
 
 const noAuthority =
@@ -52,7 +52,7 @@ async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
 }
 
 function unreachable(why: string): HttpError {
-  return peerUnreachable(
+  return peerUnreachableError(
     `this worker cannot ask the leader for the CA (${why}): run it on a server`,
   );
 }

@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { proxyCredentials, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
-import type { NextUnit, RoutingChange } from './routing-change.ts';
+import type { UnitToStore, RoutingChange } from './routing-change.ts';
 
 /**
  * Returns warnings, by unit, about the routes, the proxy and the access rules that a change
@@ -13,7 +13,7 @@ export function lostRouteWarnings(
   snapshot: ClusterSnapshot,
   change: RoutingChange,
 ): ReadonlyMap<string, readonly string[]> {
-  const stored = (name: string): NextUnit[] => {
+  const stored = (name: string): UnitToStore[] => {
     const unit = snapshot.units.get(name);
     if (unit?.desiredState !== 'launched') return [];
     const facts = storedFacts(snapshot, name, unit.hash);
@@ -33,7 +33,7 @@ export function lostRouteWarnings(
   const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
     (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
   );
-  const warningsOf = (unit: NextUnit): string[] => {
+  const warningsOf = (unit: UnitToStore): string[] => {
     const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
     const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
     // A unit that loses routes may have been renamed, so any new host could be its replacement.
@@ -51,7 +51,7 @@ export function lostRouteWarnings(
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
 }
 
-function routesOf({ facts }: NextUnit): readonly Route[] {
+function routesOf({ facts }: UnitToStore): readonly Route[] {
   return facts.routing.routes ?? [];
 }
 
@@ -63,7 +63,7 @@ function nameOf({ host, path }: Route): string {
   return path === '/' ? host : host + path;
 }
 
-function hostsWithOwners(units: readonly NextUnit[]): string[] {
+function hostsWithOwners(units: readonly UnitToStore[]): string[] {
   const named = units.flatMap((unit) =>
     hostsOf(routesOf(unit)).map((host) =>
       unit.project === null ? host : `${host} of project ${unit.project}`,

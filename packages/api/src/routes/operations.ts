@@ -1,4 +1,4 @@
-import { routeAuthorityAnswer, routesAnswer } from '@muster/protocol/schemas/route-answers';
+import { routeAuthorityResponse, routesResponse } from '@muster/protocol/schemas/route-responses';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
@@ -6,14 +6,14 @@ export const routeOperations = {
   '/v1/routes': {
     GET: snapshotOperation(
       'The routes of units with their copies and certificates, and the proxies.',
-      routesAnswer,
+      routesResponse,
     ),
   },
   '/v1/routes/ca': {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary: 'The certificate of the internal CA for routes.',
-      answers: { 200: routeAuthorityAnswer },
+      responses: { 200: routeAuthorityResponse },
       errors: ['machine-unreachable', 'not-found'],
     },
   },

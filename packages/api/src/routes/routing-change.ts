@@ -2,7 +2,7 @@ import { factsOf, storedFacts } from '@muster/core';
 import type { DesiredState, DueUnit, UnitFacts, UnitWrite } from '@muster/core';
 
 /** A unit as it is about to be stored. */
-export interface NextUnit {
+export interface UnitToStore {
   readonly name: string;
   /** Null if the unit belongs to no project. */
   readonly project: string | null;
@@ -12,13 +12,13 @@ export interface NextUnit {
 
 /** The changes that a request or a revision makes to units. */
 export interface RoutingChange {
-  readonly units: readonly NextUnit[];
+  readonly units: readonly UnitToStore[];
   readonly destroyed: readonly string[];
   /** The project whose current revision this change replaces. */
   readonly project?: string;
 }
 
-export function changeOfWrites(writes: readonly UnitWrite[]): RoutingChange {
+export function routingChangeOfWrites(writes: readonly UnitWrite[]): RoutingChange {
   const units = writes.flatMap(({ name, set }) => {
     if (set === null) return [];
     const { desiredState, project, file } = set;
@@ -27,7 +27,7 @@ export function changeOfWrites(writes: readonly UnitWrite[]): RoutingChange {
   return { units, destroyed: [] };
 }
 
-export function changeOfRevision(draft: {
+export function routingChangeOfRevision(draft: {
   readonly project: { readonly name: string };
   readonly wanted: { readonly files: ReadonlyMap<string, string> };
   readonly due: readonly DueUnit[];

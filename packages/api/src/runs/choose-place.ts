@@ -4,18 +4,18 @@ import type { RunPlaceBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 
 /** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */
-export function meaningsOf(name: string): readonly string[] {
+export function candidateUnitNames(name: string): readonly string[] {
   const { stem, type, instance } = parseUnitName(name);
   if (type !== 'service') return [name];
   return [name, ...(instance === null ? [`${stem}@.service`] : []), `${stem}.timer`];
 }
 
 /** Resolves a name to a unit, or to a template with its sorted instances. Null if there is none. */
-export function resolveName(
+export function resolveRunTarget(
   snapshot: ClusterSnapshot,
   given: string,
 ): { readonly name: string; readonly units: readonly string[] } | null {
-  for (const name of meaningsOf(given)) {
+  for (const name of candidateUnitNames(given)) {
     const units = parseUnitName(name).isTemplate
       ? [...snapshot.units.keys()].filter((unit) => unit === name || templateOf(unit) === name)
       : [name].filter((unit) => snapshot.units.has(unit));
@@ -26,8 +26,12 @@ export function resolveName(
 }
 
 /** Chooses the first copy on a present machine, and prefers one that the machine has reported. */
-export function choosePlace(snapshot: ClusterSnapshot, given: string, only?: string): RunPlaceBody {
-  const found = resolveName(snapshot, given);
+export function chooseCopyForRun(
+  snapshot: ClusterSnapshot,
+  given: string,
+  only?: string,
+): RunPlaceBody {
+  const found = resolveRunTarget(snapshot, given);
   if (found === null) throw new NotFoundError(`unit "${given}" does not exist`);
   const { name, units } = found;
   const all = units.flatMap((unit) =>

@@ -1,18 +1,18 @@
 import { InvalidInputError } from '@muster/core';
 import type { RunRequest } from '@muster/core';
 import { localRunsQuery, runQuery } from '@muster/protocol/schemas/run-schemas';
-import { noteForAudit, noteUnits } from '../http/audit.ts';
-import { writerOf } from '../http/context.ts';
+import { addAuditFields, addAuditUnits } from '../http/audit.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { assertUpgrade, switchToFrames } from '../http/upgrade.ts';
+import { assertUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { checkQuery } from '../v1/check-body.ts';
 import { readUnitName } from '../v1/read-request.ts';
-import { choosePlace } from './choose-place.ts';
+import { chooseCopyForRun } from './choose-place.ts';
 import type { runOperations } from './operations.ts';
-import { reachRunner } from './reach-runner.ts';
+import { connectToRunner } from './reach-runner.ts';
 import type { OpenRun } from './reach-runner.ts';
 import { serveRun } from './serve-run.ts';
 import { stopRuns } from './stop-runs.ts';
@@ -27,7 +27,7 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
       GET: async (exchange) => {
         const { name, only } = targetOf(exchange);
         const snapshot = (await context.units.cluster()).snapshot();
-        sendJson(exchange.res, 200, choosePlace(snapshot, name, only));
+        sendJson(exchange.res, 200, chooseCopyForRun(snapshot, name, only));
       },
     },
     '/v1/units/{name}/runs': {
@@ -39,28 +39,31 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
     '/v1/local/runs': {
       POST: async (exchange) => {
         assertUpgrade(exchange.req);
-        await serve(exchange, await reachRunner(context, context.self.machineId, exchange.signal));
+        await serve(
+          exchange,
+          await connectToRunner(context, context.self.machineId, exchange.signal),
+        );
       },
       DELETE: async ({ req, res, query }) => {
         const { unit } = checkQuery(localRunsQuery, query);
-        noteUnits(req, [unit]);
+        addAuditUnits(req, [unit]);
         sendJson(res, 200, { units: (await context.runner?.stop(unit)) ?? [] });
       },
     },
   };
 }
 
-function targetOf({ params, query }: Exchange): { name: string; only: string | undefined } {
+function targetOf({ params, query }: HttpExchange): { name: string; only: string | undefined } {
   return { name: readUnitName(params['name'] ?? ''), only: checkQuery(runQuery, query).machine };
 }
 
-async function relayRun(exchange: Exchange, context: ApiContext): Promise<void> {
+async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { name, only: machine } = targetOf(exchange);
-  const { origin, signal, units } = writerOf(exchange, context);
+  const { origin, signal, units } = writeContextOf(exchange, context);
   assertUpgrade(exchange.req);
   if (machine === undefined) throw new InvalidInputError('machine is missing: run-place names it');
-  noteForAudit(exchange.req, { machine });
-  const open = await reachRunner(context, machine, signal);
+  addAuditFields(exchange.req, { machine });
+  const open = await connectToRunner(context, machine, signal);
   await serve(exchange, async (request) => {
     const { id, unit, attachOnly } = request;
     if (unit !== name) {
@@ -75,10 +78,10 @@ async function relayRun(exchange: Exchange, context: ApiContext): Promise<void> 
 }
 
 /** Resolves as soon as the request is known, so that its audit line does not wait for the run's end. */
-function serve(exchange: Exchange, open: OpenRun): Promise<void> {
+function serve(exchange: HttpExchange, open: OpenRun): Promise<void> {
   return new Promise((resolve) => {
-    void serveRun(switchToFrames(exchange), (request) => {
-      noteForAudit(exchange.req, auditFields(request));
+    void serveRun(upgradeToRunChannel(exchange), (request) => {
+      addAuditFields(exchange.req, auditFields(request));
       resolve();
       return open(request);
     }).then(resolve);

@@ -1,15 +1,15 @@
 import * as Type from '@sinclair/typebox';
 import {
   localRunsQuery,
-  localRunsStoppedAnswer,
-  runPlaceAnswer,
+  localRunsStoppedResponse,
+  runTargetResponse,
   runQuery,
-  runsStoppedAnswer,
+  runsStoppedResponse,
 } from '@muster/protocol/schemas/run-schemas';
 import type { Operations } from '../v1/openapi.ts';
 
 const frames = {
-  answers: { 101: Type.String({ description: 'The frames of `Upgrade: muster-run`.' }) },
+  responses: { 101: Type.String({ description: 'The frames of `Upgrade: muster-run`.' }) },
   contentType: 'application/octet-stream',
 } as const;
 
@@ -21,7 +21,7 @@ export const runOperations = {
       deployers: 'unit',
       summary: 'The unit, machine and boot for a run.',
       query: runQuery,
-      answers: { 200: runPlaceAnswer },
+      responses: { 200: runTargetResponse },
       errors: ['not-found', 'not-placed', 'not-on-machine', 'machine-absent'],
     },
   },
@@ -37,7 +37,7 @@ export const runOperations = {
       deployers: 'unit',
       summary: 'Stops the runs of a unit or template on all machines.',
       query: runQuery,
-      answers: { 200: runsStoppedAnswer },
+      responses: { 200: runsStoppedResponse },
       errors: ['not-found'],
     },
   },
@@ -52,7 +52,7 @@ export const runOperations = {
       ...local,
       summary: 'Stops the runs of `unit` on this machine. For other daemons.',
       query: localRunsQuery,
-      answers: { 200: localRunsStoppedAnswer },
+      responses: { 200: localRunsStoppedResponse },
       errors: ['systemd-unavailable', 'systemd-refused'],
     },
   },

@@ -4,7 +4,7 @@ import { messageOf } from '@muster/core';
 import type { RunRequest } from '@muster/core';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { findApi, peerUnreachable } from '../http/peers.ts';
+import { findPeerApiUrl, peerUnreachableError } from '../http/peers.ts';
 
 export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
   readonly self: { readonly machineId: string };
@@ -12,8 +12,11 @@ export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner
 
 export type OpenRun = (request: RunRequest) => Promise<RemoteRun>;
 
-export async function peerOf({ peers, units }: RunContext, machine: string): Promise<ApiClient> {
-  return peers(machine, await findApi(machine, units));
+export async function peerClientOf(
+  { peers, units }: RunContext,
+  machine: string,
+): Promise<ApiClient> {
+  return peers(machine, await findPeerApiUrl(machine, units));
 }
 
 /** A 403 is ambiguous, so the other machine's OpenAPI document decides in that case. */
@@ -26,7 +29,7 @@ export async function isTooOldForRuns(peer: ApiClient, error: unknown): Promise<
  * Connects to a machine for one run, and starts nothing yet.
  * @param signal - ends the connection
  */
-export async function reachRunner(
+export async function connectToRunner(
   context: RunContext,
   machine: string,
   signal: AbortSignal,
@@ -37,13 +40,13 @@ export async function reachRunner(
       throw new HttpError(503, 'systemd-unavailable', 'this musterd runs no units');
     return (request) => runner.open(request);
   }
-  const peer = await peerOf(context, machine);
+  const peer = await peerClientOf(context, machine);
   const channel = await peer.connectLocalRun(signal).catch(async (cause: unknown) => {
     if (await isTooOldForRuns(peer, cause)) {
       const message = `the musterd of machine ${machine} is too old for runs: upgrade it`;
       throw new HttpError(409, 'older-version', message);
     }
-    throw peerUnreachable(`machine ${machine} takes no run: ${messageOf(cause)}`, cause);
+    throw peerUnreachableError(`machine ${machine} takes no run: ${messageOf(cause)}`, cause);
   });
   if (signal.aborted) channel.close();
   signal.addEventListener('abort', () => channel.close(), { once: true });

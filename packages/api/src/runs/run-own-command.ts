@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { ApiError } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { RunResult } from '@muster/core';
-import { choosePlace } from './choose-place.ts';
-import { reachRunner } from './reach-runner.ts';
+import { chooseCopyForRun } from './choose-place.ts';
+import { connectToRunner } from './reach-runner.ts';
 import type { RunContext } from './reach-runner.ts';
 
 export interface OwnCommand {
@@ -25,8 +25,8 @@ export async function runOwnCommand(context: RunContext, command: OwnCommand): P
   signal.addEventListener('abort', () => over.abort(), { signal: over.signal });
   try {
     const snapshot = (await context.units.cluster()).snapshot();
-    const { unit, machine, bootId } = choosePlace(snapshot, command.unit);
-    const open = await reachRunner(context, machine, over.signal);
+    const { unit, machine, bootId } = chooseCopyForRun(snapshot, command.unit);
+    const open = await connectToRunner(context, machine, over.signal);
     signal.throwIfAborted();
     const id = randomBytes(8).toString('hex');
     const run = await open({ id, bootId, unit, work: { type: 'own-command' }, timeoutMs });

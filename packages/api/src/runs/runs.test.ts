@@ -7,7 +7,7 @@ import { requestAt } from '../testing/fixture.ts';
 import { until } from '../testing/process-runner.ts';
 import { statusAt, TrustedCluster } from '../testing/trusted-cluster.ts';
 import type { Served } from '../testing/trusted-cluster.ts';
-import { reachRunner } from './reach-runner.ts';
+import { connectToRunner } from './reach-runner.ts';
 
 const machine = 'b'.repeat(32);
 const place = { unit: 'web.service', machine, hostname: 'b', bootId: 'boot' };
@@ -124,7 +124,7 @@ test.each([
   await once(old.listen(path), 'listening');
   const peers = async () => createApiClient({ endpoint: `unix:${path}` });
   const context = { units: cluster.placed.units, peers, self: { machineId: 'other' } };
-  const reached = reachRunner(context, machine, new AbortController().signal);
+  const reached = connectToRunner(context, machine, new AbortController().signal);
   await expect(reached.finally(() => old.close())).rejects.toMatchObject({ code: told });
 });
 

@@ -2,7 +2,7 @@ import { ApiError } from '@muster/client';
 import type { RemoteRun, RunChannel } from '@muster/client';
 import { InvalidInputError, messageOf, RunRefusedError } from '@muster/core';
 import { runRequest, windowSize } from '@muster/protocol/schemas/run-schemas';
-import { statusOf } from '../http/exchange.ts';
+import { httpStatusOfError } from '../http/exchange.ts';
 import { parseJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import type { OpenRun } from './reach-runner.ts';
@@ -57,7 +57,7 @@ async function answerOpen(
     channel.send('opened', { unit: run.unit, isNew: run.isNew });
     return run;
   } catch (error) {
-    const { status, code } = error instanceof ApiError ? error : statusOf(error);
+    const { status, code } = error instanceof ApiError ? error : httpStatusOfError(error);
     const message = messageOf(error);
     channel.send('refused', {
       status: error instanceof RunRefusedError ? 409 : status,

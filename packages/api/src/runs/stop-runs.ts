@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { forEachLimited, messageOf, NotFoundError } from '@muster/core';
 import type { RunsStoppedBody } from '@muster/protocol';
-import { meaningsOf, resolveName } from './choose-place.ts';
-import { isTooOldForRuns, peerOf } from './reach-runner.ts';
+import { candidateUnitNames, resolveRunTarget } from './choose-place.ts';
+import { isTooOldForRuns, peerClientOf } from './reach-runner.ts';
 import type { RunContext } from './reach-runner.ts';
 
 const machinesAtOnce = 32;
@@ -14,7 +14,7 @@ export async function stopRuns(
   signal: AbortSignal,
 ): Promise<RunsStoppedBody> {
   const snapshot = (await context.units.cluster()).snapshot();
-  const found = resolveName(snapshot, name);
+  const found = resolveRunTarget(snapshot, name);
   const holders = (found?.units ?? []).flatMap((unit) => [
     ...(snapshot.assignments.get(unit)?.keys() ?? []),
   ]);
@@ -26,7 +26,7 @@ export async function stopRuns(
   await forEachLimited([...machines], machinesAtOnce, async (machine) => {
     const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
     try {
-      for (const each of found === null ? meaningsOf(name) : [found.name]) {
+      for (const each of found === null ? candidateUnitNames(name) : [found.name]) {
         for (const unit of await stopOn(context, machine, each, signal))
           stopped.push({ ...on, unit });
       }
@@ -45,7 +45,7 @@ async function stopOn(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   if (machine === context.self.machineId) return context.runner?.stop(unit) ?? [];
-  const peer = await peerOf(context, machine);
+  const peer = await peerClientOf(context, machine);
   return peer.stopLocalRuns(unit, signal).catch(async (error: unknown) => {
     if (await isTooOldForRuns(peer, error)) return [];
     throw error;

@@ -1,11 +1,11 @@
 import { countVotes } from '@muster/core/recovery';
 import type { TurnPlan } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
-import { noteForAudit } from '../http/audit.ts';
+import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { onWorker } from '../http/permission.ts';
+import { workerRefusalMessage } from '../http/permission.ts';
 import type { HandlersOf } from '../http/router.ts';
 import type { serverOperations } from './operations.ts';
 
@@ -17,7 +17,7 @@ export function serverHandlers({
     if (maintenance !== undefined) return maintenance;
     const why =
       servers?.isManaged === true
-        ? onWorker
+        ? workerRefusalMessage
         : 'muster maintains only an etcd that "musterctl init" has made; use etcdctl for your own';
     throw new HttpError(409, 'not-now', why);
   };
@@ -35,7 +35,7 @@ export function serverHandlers({
         const plan = await maintainer().confirm();
         if ('why' in plan)
           throw new HttpError(409, 'not-now', `etcd cannot be maintained now: ${plan.why}`);
-        if (plan.type === 'give') noteForAudit(req, { machine: plan.machine, work: plan.work });
+        if (plan.type === 'give') addAuditFields(req, { machine: plan.machine, work: plan.work });
         const body = renderPlan(plan.type === 'give' ? { ...plan, type: 'busy' } : plan);
         sendJson(res, body.next === null ? 200 : 202, body);
       },

@@ -1,4 +1,7 @@
-import { maintenanceAnswer, serversAnswer } from '@muster/protocol/schemas/server-answers';
+import {
+  etcdMaintenanceResponse,
+  serversResponse,
+} from '@muster/protocol/schemas/server-responses';
 import type { Operations } from '../v1/openapi.ts';
 
 export const serverOperations = {
@@ -7,19 +10,19 @@ export const serverOperations = {
       roles: ['reader'],
       worksWithoutStore: true,
       summary: "The servers and etcd's members, which are asked now. It needs no majority.",
-      answers: { 200: serversAnswer },
+      responses: { 200: serversResponse },
     },
   },
   '/v1/servers/maintenance': {
     GET: {
       roles: ['reader'],
       summary: 'The restart or defragmentation of etcd that is under way, or comes next.',
-      answers: { 200: maintenanceAnswer },
+      responses: { 200: etcdMaintenanceResponse },
       errors: ['not-now'],
     },
     POST: {
       summary: 'Begins it (202), even if that stops units with OnPartition=stop.',
-      answers: { 200: maintenanceAnswer, 202: maintenanceAnswer },
+      responses: { 200: etcdMaintenanceResponse, 202: etcdMaintenanceResponse },
       errors: ['not-now', 'store-full'],
     },
   },

@@ -8,7 +8,7 @@ import type { Inspector, Log } from '@muster/core';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { splitTarget } from '../http/request-target.ts';
+import { splitPathAndQuery } from '../http/request-target.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer, ApiServerOptions } from '../server.ts';
 import { answerFault } from './answer-schemas.ts';
@@ -143,7 +143,7 @@ export function requestAt(
         const text = Buffer.concat(pieces).toString().trim();
         const { statusCode: status = 0, headers: received } = res;
         const contentType = received['content-type'] ?? '';
-        const { path: pathname } = splitTarget(url);
+        const { path: pathname } = splitPathAndQuery(url);
         const fault = isCut
           ? null
           : answerFault({ method, path: pathname, status, contentType, text });

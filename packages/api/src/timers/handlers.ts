@@ -10,7 +10,7 @@ import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/answer-list.ts';
+import { snapshotHandler } from '../lists/list-handlers.ts';
 import type { timerOperations } from './operations.ts';
 
 type Row = TimersBody['timers'][number];

@@ -1,4 +1,4 @@
-import { timersAnswer } from '@muster/protocol/schemas/timer-answers';
+import { timersResponse } from '@muster/protocol/schemas/timer-responses';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
 
@@ -6,7 +6,7 @@ export const timerOperations = {
   '/v1/timers': {
     GET: snapshotOperation(
       'The timers, with their next and last triggers and the last result.',
-      timersAnswer,
+      timersResponse,
     ),
   },
 } as const satisfies Operations;

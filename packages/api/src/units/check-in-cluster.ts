@@ -1,23 +1,23 @@
 import { factsOf, mayNameCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitResultBody } from '@muster/protocol';
-import { supplyWarnings } from '../credentials/credential-uses.ts';
-import type { StoredUnit, UnitDecision } from './decide-unit-write.ts';
-import { checkSources, textsOf } from '../files/check-texts.ts';
-import { assertOptionsHeeded } from '../http/assert-heeded.ts';
-import { assertOutsiders } from '../limits/trespass.ts';
-import { prepareClaim } from '../routes/claim-hosts.ts';
+import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
+import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
+import { checkSourcesHaveTrees, unitFilesOfWrites } from '../files/check-texts.ts';
+import { assertOptionsSupported } from '../http/assert-supported.ts';
+import { assertNoConfinementViolations } from '../limits/violations.ts';
+import { prepareRouteHostClaim } from '../routes/claim-hosts.ts';
 import { routeWarnings } from '../routes/route-warnings.ts';
-import { changeOfWrites, concernsRoutes } from '../routes/routing-change.ts';
+import { routingChangeOfWrites, concernsRoutes } from '../routes/routing-change.ts';
 import { lostHomeWarnings } from './sticky-files.ts';
-import { unmatchedPeers } from './unmatched-peers.ts';
+import { unmatchedMachineOfWarnings } from './unmatched-peers.ts';
 import { HttpError } from '../http/http-error.ts';
 import { mayConcernOnce, onceProblem, timerWarnings } from './once-files.ts';
 
-type Writing = readonly Extract<UnitDecision, { type: 'write' }>[];
+type Writing = readonly Extract<UnitWriteDecision, { type: 'write' }>[];
 
 /** The warnings of each unit, by its name. */
-export type Warnings = ReadonlyMap<string, readonly string[]>;
+export type WarningsByUnit = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Validates writes against the rest of the cluster, which is read only if a file requires it.
@@ -25,16 +25,16 @@ export type Warnings = ReadonlyMap<string, readonly string[]>;
  * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route
  *   or a proxy is refused
  */
-export async function checkInCluster(
+export async function validateWritesInCluster(
   registry: UnitRegistry,
-  decisions: readonly UnitDecision[],
+  decisions: readonly UnitWriteDecision[],
   stored: ReadonlyMap<string, StoredUnit>,
-): Promise<Warnings> {
+): Promise<WarningsByUnit> {
   const writing = decisions.filter((decision) => decision.type === 'write');
   const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
-  await assertOutsiders(registry, fresh);
-  await checkSources(registry, textsOf(fresh));
-  await assertOptionsHeeded(registry, fresh);
+  await assertNoConfinementViolations(registry, fresh);
+  await checkSourcesHaveTrees(registry, unitFilesOfWrites(fresh));
+  await assertOptionsSupported(registry, fresh);
   await assertOnceWorks(registry, writing);
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)
@@ -56,9 +56,9 @@ async function checkRoutes(
     const wasLaunched = stored.get(name)?.unit.desiredState === 'launched';
     return isNewContent || (set.desiredState === 'launched' && !wasLaunched);
   });
-  const change = changeOfWrites(checked.map(({ write }) => write));
+  const change = routingChangeOfWrites(checked.map(({ write }) => write));
   if (!concernsRoutes(change)) return [];
-  await prepareClaim(registry, change);
+  await prepareRouteHostClaim(registry, change);
   const warnings = routeWarnings((await registry.cluster()).snapshot(), change);
   const unsaid = new Set(warnings.values());
   return [...warnings].filter(([, warning]) => unsaid.delete(warning));
@@ -77,7 +77,7 @@ async function fileWarnings(
   registry: UnitRegistry,
   writing: Writing,
   stored: ReadonlyMap<string, StoredUnit>,
-): Promise<Warnings> {
+): Promise<WarningsByUnit> {
   const starting = writing.filter(({ isNewContent, write: { set } }) => {
     const mayStart =
       set.desiredState === 'launched' || (isNewContent && set.desiredState === 'loaded');
@@ -93,7 +93,9 @@ async function fileWarnings(
   const said = new Set<string>();
   const warnings = new Map(
     starting.map(({ write: { name, set } }) => {
-      const fresh = supplyWarnings(snapshot, name, set.file).filter((each) => !said.has(each));
+      const fresh = unitCredentialWarnings(snapshot, name, set.file).filter(
+        (each) => !said.has(each),
+      );
       for (const warning of fresh) said.add(warning);
       return [name, fresh];
     }),
@@ -101,7 +103,7 @@ async function fileWarnings(
   if (replacing.length === 0) return warnings;
   const units = writing.map(({ write: { name, set } }) => ({ ...set, name }));
   const files = new Map(units.map(({ hash, file }) => [hash, file]));
-  const peers = unmatchedPeers(snapshot, { units, files, destroyed: [] });
+  const peers = unmatchedMachineOfWarnings(snapshot, { units, files, destroyed: [] });
   for (const { write } of replacing) {
     const { name, set } = write;
     const lost = lostHomeWarnings(snapshot, name, factsOf(name, set.file));
@@ -110,7 +112,7 @@ async function fileWarnings(
   return warnings;
 }
 
-export function withWarnings(result: UnitResultBody, warnings: Warnings): UnitResultBody {
+export function withWarnings(result: UnitResultBody, warnings: WarningsByUnit): UnitResultBody {
   const more = warnings.get(result.name);
   return more === undefined ? result : { ...result, warnings: [...result.warnings, ...more] };
 }

@@ -10,10 +10,10 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import type { UnitRequest } from '@muster/protocol';
-import { checkText } from '../files/check-texts.ts';
+import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
-import type { UnitContent, CheckedRequest } from './decide-unit-write.ts';
+import type { UnitContent, CheckedUnitRequest } from './decide-unit-write.ts';
 
 interface Parsed {
   readonly content: UnitContent;
@@ -105,8 +105,8 @@ function parse(text: string): Parsed | UnitFileSyntaxError {
 export function checkRequests(
   requests: readonly UnitRequest[],
   reader: UnitFileReader,
-): { checked: readonly CheckedRequest[]; problems: readonly UnitProblem[] } {
-  const checked: CheckedRequest[] = [];
+): { checked: readonly CheckedUnitRequest[]; problems: readonly UnitProblem[] } {
+  const checked: CheckedUnitRequest[] = [];
   const problems: UnitProblem[] = [];
   for (const {
     name,
@@ -145,7 +145,7 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
     return { problems, warnings: [], systemdRefusals: [], isGlobal: false };
   }
   const { file, content } = parsed;
-  const { problems, ...rest } = checkText(file, name);
+  const { problems, ...rest } = checkUnitFileLeniently(file, name);
   return {
     problems: problems.map((problem) => unitProblem(name, 'unit-file', problem)),
     ...rest,

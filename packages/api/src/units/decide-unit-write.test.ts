@@ -1,14 +1,14 @@
 import type { DesiredState, Unit } from '@muster/core';
 import { decideUnitWrite } from './decide-unit-write.ts';
-import type { UnitContext, CheckedRequest } from './decide-unit-write.ts';
-import { nowhere } from './unit-placements.ts';
+import type { UnitWriteContext, CheckedUnitRequest } from './decide-unit-write.ts';
+import { noPlacements } from './unit-placements.ts';
 
 const origin = { by: 'me@here' };
 const old = { hash: 'old', text: 'OLD' };
 const fresh = { hash: 'new', text: 'NEW' };
 const everywhere = { hash: 'new', text: '[X-Fleet]\nGlobal=true\n' };
 
-function requestOf(more: Partial<CheckedRequest>): CheckedRequest {
+function requestOf(more: Partial<CheckedUnitRequest>): CheckedUnitRequest {
   return {
     name: 'web.service',
     template: null,
@@ -32,11 +32,11 @@ function stored(desiredState: DesiredState, { file = 'OLD', ...more }: More = {}
   return { unit: { ...unit, origin: { by: 'x' }, ...more }, file };
 }
 
-function decide(request: Partial<CheckedRequest>, context: Partial<UnitContext>): string {
+function decide(request: Partial<CheckedUnitRequest>, context: Partial<UnitWriteContext>): string {
   const decision = decideUnitWrite(requestOf(request), {
     current: null,
     template: null,
-    placements: nowhere,
+    placements: noPlacements,
     changes: new Map(),
     origin,
     requestId: 'r',
@@ -70,7 +70,7 @@ const service = '[Service]\nExecStart=/bin/true\n';
 const instance = { name: 'web@1.service', template: 'web@.service' };
 const template = { name: 'web@.service', isTemplate: true };
 
-test.each<[string, Partial<CheckedRequest>, Partial<UnitContext>, string]>([
+test.each<[string, Partial<CheckedUnitRequest>, Partial<UnitWriteContext>, string]>([
   ['a new unit is inactive', { content: fresh }, {}, 'write@0 new/NEW* inactive 0 me@here'],
   [
     'a new unit can be launched at once',

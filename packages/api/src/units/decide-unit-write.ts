@@ -16,7 +16,7 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
-import { fileFailure } from '../changes/failed-file.ts';
+import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
 import { unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
@@ -35,7 +35,7 @@ export interface StoredUnit {
 }
 
 /** A request for one unit, checked as far as that is possible without data from etcd. */
-export interface CheckedRequest {
+export interface CheckedUnitRequest {
   readonly name: string;
   /** Name of the template if this is an instance, else null. */
   readonly template: string | null;
@@ -56,11 +56,11 @@ export interface CheckedRequest {
 }
 
 /** Whether the decision depends on where the unit runs now. */
-export function needsPlacements({ restart, startFailed }: CheckedRequest): boolean {
+export function needsPlacements({ restart, startFailed }: CheckedUnitRequest): boolean {
   return startFailed || typeof restart !== 'boolean';
 }
 
-export interface UnitContext {
+export interface UnitWriteContext {
   /** The stored unit, or null if it does not exist. */
   readonly current: StoredUnit | null;
   /** The template's file, from the same request or from etcd. Null if there is none. */
@@ -81,10 +81,10 @@ export interface UnitContext {
 }
 
 type Target = UnitCounts & { readonly desiredState: DesiredState };
-type Refused = UnitDecision & { readonly type: 'refused' };
+type Refused = UnitWriteDecision & { readonly type: 'refused' };
 type Written = UnitWrite & { readonly set: NonNullable<UnitWrite['set']> };
 
-export type UnitDecision =
+export type UnitWriteDecision =
   | {
       readonly type: 'write';
       readonly write: Written;
@@ -97,7 +97,10 @@ export type UnitDecision =
   | { readonly type: 'refused'; readonly problem: UnitProblem };
 
 /** Decides what to write for one request. `nothing`: the unit is already as requested. */
-export function decideUnitWrite(request: CheckedRequest, context: UnitContext): UnitDecision {
+export function decideUnitWrite(
+  request: CheckedUnitRequest,
+  context: UnitWriteContext,
+): UnitWriteDecision {
   const { current } = context;
   const content = chooseContent(request, context);
   const failure = 'type' in content ? null : failureOf(request, context, content.hash);
@@ -150,18 +153,21 @@ export function decideUnitWrite(request: CheckedRequest, context: UnitContext): 
 
 /** Returns the stored failure of the file that the unit is to have. */
 function failureOf(
-  { name, isTemplate }: CheckedRequest,
-  { current, changes }: UnitContext,
+  { name, isTemplate }: CheckedUnitRequest,
+  { current, changes }: UnitWriteContext,
   hash: string,
 ): ChangeFailure | null {
   // A new unit that is no instance has no last good file, so an old failure does not apply.
   if (isTemplate || (current === null && changes.has(name))) return null;
-  return fileFailure({ changes }, current?.unit.hash === hash ? current.unit : { name, hash });
+  return storedFailureOfUnitFile(
+    { changes },
+    current?.unit.hash === hash ? current.unit : { name, hash },
+  );
 }
 
 function wantedTarget(
-  request: CheckedRequest,
-  { current, placements }: UnitContext,
+  request: CheckedUnitRequest,
+  { current, placements }: UnitWriteContext,
   failure: ChangeFailure | null,
 ): Target | Refused {
   if (current === null) return newTarget(request);
@@ -202,7 +208,7 @@ function withoutPendingRestart(
 
 /** Of all requests, only a restart makes a job with `Once=yes` run again. */
 function rerunPart(
-  { name, restart }: CheckedRequest,
+  { name, restart }: CheckedUnitRequest,
   before: Unit | undefined,
   next: UnitContent & Target,
 ): Pick<Unit, 'rerun'> {
@@ -216,8 +222,8 @@ function rerunPart(
  * all machines at once. After a failure, only `replace` without `rolling` forces the file.
  */
 function rollingPart(
-  request: CheckedRequest,
-  { current, requestId, kept }: UnitContext,
+  request: CheckedUnitRequest,
+  { current, requestId, kept }: UnitWriteContext,
   next: Target & { readonly hash: string },
   failure: ChangeFailure | null,
 ): Pick<Unit, 'rolling'> {
@@ -243,14 +249,14 @@ function rollingPart(
  * giving the file to all copies now.
  */
 function changesRolling(
-  { content, replace }: CheckedRequest,
+  { content, replace }: CheckedUnitRequest,
   { rolling: before }: Unit,
   failure: ChangeFailure | null,
 ): boolean {
   return before !== undefined && replace && (content !== null || failure !== null);
 }
 
-function newTarget(request: CheckedRequest): Target | Refused {
+function newTarget(request: CheckedUnitRequest): Target | Refused {
   const { desiredState, restart } = request;
   if (typeof restart !== 'boolean') {
     return refuse(request, 404, 'not-found', `unit "${request.name}" does not exist`);
@@ -259,7 +265,7 @@ function newTarget(request: CheckedRequest): Target | Refused {
 }
 
 function nextTarget(
-  request: CheckedRequest,
+  request: CheckedUnitRequest,
   { unit, file }: StoredUnit,
   placements: UnitPlacements,
 ): Target | Refused {
@@ -315,7 +321,7 @@ function target(desiredState: DesiredState, { restarts, perMachine }: UnitCounts
 }
 
 function refuseOnMachines(
-  request: CheckedRequest,
+  request: CheckedUnitRequest,
   unit: Unit,
   { holders }: UnitPlacements,
 ): Refused | null {
@@ -331,8 +337,8 @@ function refuseOnMachines(
 }
 
 function chooseContent(
-  request: CheckedRequest,
-  { current, template }: UnitContext,
+  request: CheckedUnitRequest,
+  { current, template }: UnitWriteContext,
 ): UnitContent | Refused {
   const given = request.content ?? (current === null || request.replace ? template : null);
   if (current === null) return given ?? refuseMissing(request);
@@ -347,7 +353,7 @@ function chooseContent(
   return refuse(request, 409, 'content-missing', message);
 }
 
-function refuseMissing({ name, template, ...request }: CheckedRequest): Refused {
+function refuseMissing({ name, template, ...request }: CheckedUnitRequest): Refused {
   const why =
     template === null
       ? 'and no unit file was given'
@@ -361,14 +367,14 @@ function refuseMissing({ name, template, ...request }: CheckedRequest): Refused 
 }
 
 /** Refuses a new file without `Global=true` for a template that is currently loaded. */
-function refuseLoadedTemplate({ name }: CheckedRequest): Refused {
+function refuseLoadedTemplate({ name }: CheckedUnitRequest): Refused {
   const reason =
     'a template that is loaded needs Global=true in [X-Fleet]: add it, or unload the template first';
   return { type: 'refused', problem: unitProblem(name, 'unit-file', reason) };
 }
 
 function refuse(
-  { name }: CheckedRequest,
+  { name }: CheckedUnitRequest,
   status: UnitProblem['status'],
   code: string,
   message: string,
@@ -380,11 +386,11 @@ function refuse(
  * Like `decideUnitWrite`, for a unit that machines keep since a restore. The kept copy stands in
  * for the stored unit: its state is the default, and any other file needs `replace`.
  */
-export function decideKeptWrite(
-  request: CheckedRequest,
-  context: UnitContext,
+export function decideKeptUnitWrite(
+  request: CheckedUnitRequest,
+  context: UnitWriteContext,
   kept: readonly KeptCopy[],
-): UnitDecision {
+): UnitWriteDecision {
   const { name, content, template, replace } = request;
   const isLaunched = kept.some((copy) => copy.kept.desiredState === 'launched');
   const desiredState = request.desiredState ?? (isLaunched ? 'launched' : 'loaded');

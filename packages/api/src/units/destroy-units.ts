@@ -2,8 +2,8 @@ import { factsOf } from '@muster/core';
 import type { Origin, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody } from '@muster/protocol';
 import { retryOnConflict } from '../http/retry.ts';
-import { renderOwner } from '../render/render.ts';
-import { holdMark } from './held-requests.ts';
+import { renderOwningProject } from '../render/render.ts';
+import { restoreHoldField } from './held-requests.ts';
 
 /**
  * Destroys units. A unit that does not exist is no error. @returns a result for each name, in order
@@ -37,7 +37,7 @@ export async function destroyUnits(
               name,
               result: 'destroyed',
               revision: result.revision,
-              ...renderOwner(stored.get(name)?.unit ?? {}),
+              ...renderOwningProject(stored.get(name)?.unit ?? {}),
               ...(factsOf(name, stored.get(name)?.file).isSticky ? { isSticky: true } : {}),
             }
           : { name, result: 'conflict', revision: 0 },
@@ -46,7 +46,7 @@ export async function destroyUnits(
     remaining = remaining.filter((name) => results.get(name)?.result === 'conflict');
     return null;
   });
-  if ((await holdMark(registry)).isHeld) await releaseDestroyed(registry, results, origin);
+  if ((await restoreHoldField(registry)).isHeld) await releaseDestroyed(registry, results, origin);
   await releaseUnknown(registry, results, origin);
   return names.flatMap((name) => results.get(name) ?? []);
 }

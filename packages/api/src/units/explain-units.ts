@@ -2,40 +2,44 @@ import { closestWithin, NotFoundError, some } from '@muster/core';
 import type { ClusterSnapshot, Explanation } from '@muster/core';
 import { isHeld, keptCopiesOf, keptDifference } from '@muster/core/recovery';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
-import { originOf } from '../http/caller.ts';
-import type { ApiContext, PlanningWriter } from '../http/context.ts';
+import { requestOrigin } from '../http/caller.ts';
+import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
-import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
+import { storeOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
 import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
 
 /** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
 export async function getExplanation(
-  exchange: Exchange,
+  exchange: HttpExchange,
   { units, explainer, clock }: ApiContext,
 ): Promise<void> {
   const name = readUnitName(exchange.params['name'] ?? '');
-  const snapshot = await snapshotFor(exchange, { units, clock });
-  const explanation = withRestore(snapshot, name, explainer.explain(snapshot, name));
+  const snapshot = await snapshotForRequest(exchange, { units, clock });
+  const explanation = withRestoreNotes(snapshot, name, explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
   const body: ExplanationBody = { revision: snapshot.revision, ...explanation };
-  sendJson(exchange.res, 200, { ...body, ...(await silenceOf({ units })) });
+  sendJson(exchange.res, 200, { ...body, ...(await storeOutageField({ units })) });
 }
 
 /** Handles `POST /v1/plan`, the dry run of a write of units. */
 export async function postPlan(
-  exchange: Exchange,
+  exchange: HttpExchange,
   { units, explainer, self, clock }: ApiContext,
 ): Promise<void> {
   const request = readPlanRequest(await readJson(exchange));
-  const origin = originOf(exchange.req, self.hostname, clock.now());
+  const origin = requestOrigin(exchange.req, self.hostname, clock.now());
   sendJson(exchange.res, 200, await planUnits({ units, explainer, origin }, request));
 }
 
 export async function planUnits(
-  { units: registry, explainer, origin }: Pick<PlanningWriter, 'units' | 'explainer' | 'origin'>,
+  {
+    units: registry,
+    explainer,
+    origin,
+  }: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
   { units: requests, destroy }: ReturnType<typeof readPlanRequest>,
 ): Promise<UnitsPlannedBody> {
   const dryRun = await dryRunUnits(registry, requests, origin);
@@ -92,7 +96,7 @@ const differences = {
  * Adds notes about the hold and about kept copies to the scheduler's explanation of a unit.
  * @param explanation - null if the unit has no record
  */
-export function withRestore(
+function withRestoreNotes(
   snapshot: ClusterSnapshot,
   unit: string,
   explanation: Explanation | null,

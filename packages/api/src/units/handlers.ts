@@ -8,17 +8,17 @@ import type {
   UnitsBody,
   WaitLine,
 } from '@muster/protocol';
-import { bytesOf } from '../access/hourly-budgets.ts';
-import { noteUnits } from '../http/audit.ts';
-import { writerOf } from '../http/context.ts';
+import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
+import { addAuditUnits } from '../http/audit.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { longList } from '../lists/answer-list.ts';
-import { renderDetail, renderStates, renderUnits } from '../render/render.ts';
+import { incrementalListHandler } from '../lists/list-handlers.ts';
+import { renderUnitDetail, renderStates, renderUnits } from '../render/render.ts';
 import {
   readDestroyRequest,
   readUnitName,
@@ -27,9 +27,9 @@ import {
   readWaitRequest,
 } from '../v1/read-request.ts';
 import { destroyUnits } from './destroy-units.ts';
-import { earlyAnswer } from './early-answer.ts';
+import { waitByDirectPolling } from './direct-polling.ts';
 import { getExplanation, postPlan } from './explain-units.ts';
-import { holdMark } from './held-requests.ts';
+import { restoreHoldField } from './held-requests.ts';
 import { writeWithWarnings } from './lint-units.ts';
 import type { unitOperations } from './operations.ts';
 import { waitForUnits } from './wait.ts';
@@ -39,7 +39,7 @@ import { writeUnits } from './write-units.ts';
 export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
   return {
     '/v1/units': {
-      GET: longList(context, 'units', rowKeys.units, (s): UnitsBody => {
+      GET: incrementalListHandler(context, 'units', rowKeys.units, (s): UnitsBody => {
         return { revision: s.revision, units: renderUnits(s) };
       }),
       POST: (exchange) => postUnits(exchange, context),
@@ -52,7 +52,7 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
     },
     '/v1/units/{name}/explanation': { GET: (exchange) => getExplanation(exchange, context) },
     '/v1/states': {
-      GET: longList(context, 'states', rowKeys.states, (s): StatesBody => {
+      GET: incrementalListHandler(context, 'states', rowKeys.states, (s): StatesBody => {
         const pending = context.explainer.pending(s);
         return { revision: s.revision, states: renderStates(s), pending };
       }),
@@ -62,7 +62,7 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
   };
 }
 
-async function getUnit({ res, params }: Exchange, { units }: ApiContext): Promise<void> {
+async function getUnit({ res, params }: HttpExchange, { units }: ApiContext): Promise<void> {
   const name = readUnitName(params['name'] ?? '');
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
@@ -70,10 +70,10 @@ async function getUnit({ res, params }: Exchange, { units }: ApiContext): Promis
   const kept = (await units.kept([name])).get(name) ?? [];
   const assigned = new Set(detail.assignments.map(({ machine }) => machine));
   const states = [...detail.states, ...kept.filter(({ machine }) => !assigned.has(machine))];
-  sendJson(res, 200, renderDetail({ ...detail, states }));
+  sendJson(res, 200, renderUnitDetail({ ...detail, states }));
 }
 
-async function putUnit(exchange: Exchange, context: ApiContext): Promise<void> {
+async function putUnit(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { res, params } = exchange;
   const request = readUnitRequest(await readJson(exchange), readUnitName(params['name'] ?? ''));
   const [result] = await writeRequests([request], exchange, context);
@@ -81,42 +81,50 @@ async function putUnit(exchange: Exchange, context: ApiContext): Promise<void> {
   sendJson(res, result.result === 'created' ? 201 : 200, result);
 }
 
-async function postUnits(exchange: Exchange, context: ApiContext): Promise<void> {
+async function postUnits(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const requests = readUnitsRequest(await readJson(exchange));
   const results = await writeRequests(requests, exchange, context);
-  const mark = await holdMark(context.units);
+  const mark = await restoreHoldField(context.units);
   sendJson(exchange.res, 200, { revision: highest(results), units: results, ...mark });
 }
 
 async function writeRequests(
   requests: readonly UnitRequest[],
-  exchange: Exchange,
+  exchange: HttpExchange,
   context: ApiContext,
 ): Promise<readonly UnitResultBody[]> {
   const names = requests.map(({ name }) => name);
-  noteUnits(exchange.req, names);
+  addAuditUnits(exchange.req, names);
   if (exchange.budget !== undefined) {
     const { units, files } = (await context.units.cluster()).snapshot();
     // The unit files count against the budget, because each write of a unit stores its file again.
     const texts = new Set(names.map((name) => files.get(units.get(name)?.hash ?? '') ?? ''));
-    exchange.budget.spend('etcd', bytesOf(names.length, texts));
+    exchange.budget.spend('etcd', bytesChargedForUnits(names.length, texts));
   }
-  const write = () => writeUnits(context, requests, writerOf(exchange, context).origin);
+  const write = () => writeUnits(context, requests, writeContextOf(exchange, context).origin);
   return writeWithWarnings(context, requests, write);
 }
 
-async function postDestroy(exchange: Exchange, context: ApiContext): Promise<void> {
+async function postDestroy(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const names = readDestroyRequest(await readJson(exchange));
-  noteUnits(exchange.req, names);
-  const results = await destroyUnits(context.units, names, writerOf(exchange, context).origin);
-  const mark = await holdMark(context.units);
+  addAuditUnits(exchange.req, names);
+  const results = await destroyUnits(
+    context.units,
+    names,
+    writeContextOf(exchange, context).origin,
+  );
+  const mark = await restoreHoldField(context.units);
   sendJson(exchange.res, 200, { revision: highest(results), units: results, ...mark });
 }
 
-async function deleteUnit(exchange: Exchange, context: ApiContext): Promise<void> {
+async function deleteUnit(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { res, params } = exchange;
   const name = readUnitName(params['name'] ?? '');
-  const [result] = await destroyUnits(context.units, [name], writerOf(exchange, context).origin);
+  const [result] = await destroyUnits(
+    context.units,
+    [name],
+    writeContextOf(exchange, context).origin,
+  );
   if (result?.result === 'absent') throw new NotFoundError(`unit "${name}" does not exist`);
   if (result === undefined || result.result === 'conflict') throw busy(name);
   sendJson(res, 200, result);
@@ -136,12 +144,12 @@ interface WaitContext extends Pick<WaitOptions, 'explainer' | 'clock'> {
 
 const headers = { 'Content-Type': 'application/x-ndjson' };
 
-export async function postWait(exchange: Exchange, context: WaitContext): Promise<void> {
+async function postWait(exchange: HttpExchange, context: WaitContext): Promise<void> {
   const { res, signal } = exchange;
   const { units, explainer, clock } = context;
   const request = readWaitRequest(await readJson(exchange));
   const opening = units.cluster();
-  const early = await earlyAnswer(context, request, opening);
+  const early = await waitByDirectPolling(context, request, opening);
   if (early !== null) {
     res.writeHead(200, headers).end(asText(early));
     return;

@@ -2,7 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { realTimer, withTimeout } from '@muster/core';
 import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
 import type { Forwarder } from '../http/forwarder.ts';
-import { findApi, getFromPeer } from '../http/peers.ts';
+import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
 /** What is needed to ask machines for unit states. Without `peers`, only this one is asked. */
@@ -14,11 +14,11 @@ export interface LiveStateOptions extends Partial<PeerContext> {
 }
 
 /** A unit on one of its machines. */
-export type Copy = Pick<UnitState, 'unit' | 'machine'>;
+export type UnitCopy = Pick<UnitState, 'unit' | 'machine'>;
 
 /** Above this number of copies, the machines are not asked, and their reports in etcd are used. */
 export const maxLiveReads = 10;
-const limitMs = 1000;
+const timeoutMs = 1000;
 
 /**
  * Asks the machines for the current states of a few copies. A report in etcd is up to a second
@@ -27,7 +27,7 @@ const limitMs = 1000;
  * @returns the states by unit and machine, without machines that took longer than a second
  */
 export async function readLiveStates(
-  copies: readonly Copy[],
+  copies: readonly UnitCopy[],
   options: LiveStateOptions,
 ): Promise<ReadonlyMap<string, ReadonlyMap<string, SystemdState>>> {
   const found = new Map<string, Map<string, SystemdState>>();
@@ -43,9 +43,9 @@ export async function readLiveStates(
   return found;
 }
 
-async function readState(copy: Copy, options: LiveStateOptions): Promise<SystemdState | null> {
+async function readState(copy: UnitCopy, options: LiveStateOptions): Promise<SystemdState | null> {
   const status = readStatus(copy, options).catch(() => null);
-  const text = await withTimeout(status, limitMs, realTimer);
+  const text = await withTimeout(status, timeoutMs, realTimer);
   // The API of another machine offers the live state only as the text of `systemctl status`. A
   // failed unit has `(Result: …)` in place of its sub-state.
   const [, activeState, subState] = /^ *Active: (\S+)(?: \(([a-z-]+)\))?/m.exec(text ?? '') ?? [];
@@ -54,14 +54,14 @@ async function readState(copy: Copy, options: LiveStateOptions): Promise<Systemd
 
 /** @returns the output of `systemctl status` on the unit's machine; '' for an error response */
 async function readStatus(
-  { unit, machine }: Copy,
+  { unit, machine }: UnitCopy,
   { units, inspector, peers, access, self }: LiveStateOptions,
 ): Promise<string> {
   if (machine === self.machineId) return inspector.status(unit);
   const path = `/v1/local/units/${encodeURIComponent(unit)}/status`;
-  const apiUrl = await findApi(machine, units);
+  const apiUrl = await findPeerApiUrl(machine, units);
   if (peers === undefined) return '';
-  const signal = AbortSignal.timeout(limitMs);
+  const signal = AbortSignal.timeout(timeoutMs);
   const answer = await getFromPeer({ peers, access }, { machine, apiUrl, path, signal });
   const text = (await buffer(answer.body)).toString();
   return answer.status === 200 ? text : '';

@@ -1,10 +1,10 @@
 import { factsOf, onceMisuses, parseIfValid, triggeredUnit } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { olderVersionProblem } from '../http/assert-heeded.ts';
+import { olderVersionProblem } from '../http/assert-supported.ts';
 import type { StoredUnit } from './decide-unit-write.ts';
 
 /** The files that a request gives to units, by name. Null means that the unit is destroyed. */
-export type NewFiles = ReadonlyMap<string, string | null>;
+type NewFiles = ReadonlyMap<string, string | null>;
 
 const triggerNames = /\.(?:timer|path|socket)$/;
 

@@ -1,6 +1,6 @@
 import { longListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
-import * as units from '@muster/protocol/schemas/unit-answers';
+import * as units from '@muster/protocol/schemas/unit-responses';
 import { waitLine } from '@muster/protocol/schemas/wait-line';
 import { snapshotOperation } from '../v1/openapi.ts';
 import type { Operations } from '../v1/openapi.ts';
@@ -29,13 +29,13 @@ export const unitOperations = {
       roles: ['reader'],
       summary: 'All units.',
       query: longListQuery,
-      answers: { 200: units.unitsAnswer },
+      responses: { 200: units.unitsResponse },
     },
     POST: {
       deployers: 'unit-states',
       summary: 'Creates or changes units: all of them, or none if one is refused.',
       body: requests.unitsRequest,
-      answers: { 200: units.unitsWrittenAnswer },
+      responses: { 200: units.unitsWrittenResponse },
       errors: [...unitErrors, 'restore-held'],
     },
   },
@@ -44,7 +44,7 @@ export const unitOperations = {
       deployers: 'unit-names',
       summary: 'Destroys units. Names without a unit are no error.',
       body: requests.destroyRequest,
-      answers: { 200: units.unitsDestroyedAnswer },
+      responses: { 200: units.unitsDestroyedResponse },
       errors: ['restore-held'],
     },
   },
@@ -52,26 +52,26 @@ export const unitOperations = {
     GET: {
       deployers: 'unit',
       summary: 'One unit with its file, assignments and states.',
-      answers: { 200: units.unitDetailAnswer },
+      responses: { 200: units.unitDetailResponse },
       errors: ['not-found'],
     },
     PUT: {
       summary: 'Creates (201) or changes a unit.',
       body: requests.namedUnitRequest,
-      answers: { 200: units.unitResult, 201: units.unitResult },
+      responses: { 200: units.unitResult, 201: units.unitResult },
       errors: [...unitErrors, 'restore-held'],
     },
     DELETE: {
       deployers: 'unit',
       summary: 'Destroys a unit.',
-      answers: { 200: units.destroyResult },
+      responses: { 200: units.destroyResult },
       errors: ['conflict', 'not-found', 'restore-held'],
     },
   },
   '/v1/units/{name}/explanation': {
     GET: snapshotOperation(
       'Why the unit is on its machines, or why it is on none.',
-      units.explanationAnswer,
+      units.explanationResponse,
       ['not-found'],
     ),
   },
@@ -80,7 +80,7 @@ export const unitOperations = {
       roles: ['reader'],
       summary: 'What systemd says of all units, and which units wait for a machine.',
       query: longListQuery,
-      answers: { 200: units.statesAnswer },
+      responses: { 200: units.statesResponse },
     },
   },
   '/v1/plan': {
@@ -88,7 +88,7 @@ export const unitOperations = {
       isReadOnly: true,
       summary: 'What `POST /v1/units` would do. Nothing is written.',
       body: requests.planRequest,
-      answers: { 200: units.unitsPlannedAnswer },
+      responses: { 200: units.unitsPlannedResponse },
       errors: unitErrors,
     },
   },
@@ -98,7 +98,7 @@ export const unitOperations = {
       isReadOnly: true,
       summary: 'Waits until units have reached a state. Answers with lines of JSON.',
       body: requests.waitRequest,
-      answers: { 200: waitLine },
+      responses: { 200: waitLine },
       contentType: 'application/x-ndjson',
     },
   },

@@ -8,9 +8,9 @@ import {
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
-import { areChangesHeeded } from '../changes/failed-file.ts';
+import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
 import { waitOutcome } from './wait-outcome.ts';
-import type { WaitOutcome, WaitSubject } from './wait-outcome.ts';
+import type { WaitOutcome, AwaitedUnit } from './wait-outcome.ts';
 
 const launched = { until: 'launched', machines: null, afterRevision: 0 } as const;
 
@@ -24,13 +24,13 @@ const wayBackPhrases = {
 } as const;
 
 /** Finds rolling changes that have stopped because a unit failed with the new content. */
-export class RollingFailures {
+export class RollingFailureDetector {
   readonly #snapshot: ClusterSnapshot;
-  readonly #subjectOf: (name: string) => WaitSubject;
+  readonly #subjectOf: (name: string) => AwaitedUnit;
   /** Caches why each change has stopped, by template or unit and change id. Null if it goes on. */
   readonly #reasons = new Map<string, string | null>();
 
-  constructor(snapshot: ClusterSnapshot, subjectOf: (name: string) => WaitSubject) {
+  constructor(snapshot: ClusterSnapshot, subjectOf: (name: string) => AwaitedUnit) {
     this.#snapshot = snapshot;
     this.#subjectOf = subjectOf;
   }
@@ -70,7 +70,7 @@ export class RollingFailures {
   }
 
   #changeOf(name: string): ReturnType<typeof changeOf> {
-    return areChangesHeeded(this.#snapshot) ? changeOf(this.#snapshot, name) : null;
+    return leaderSupportsChangeRecords(this.#snapshot) ? changeOf(this.#snapshot, name) : null;
   }
 
   #storedFailure(unit: Unit): ChangeFailure | null {

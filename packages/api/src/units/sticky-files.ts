@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, Home, HomeContent, UnitFacts } from '@muster/core';
 
 export function destroyedDataWarning(snapshot: ClusterSnapshot, home: Home): string {
-  return `its data stay on ${homeName(snapshot, home)}, and only a unit of the same name returns to them`;
+  return `its data stay on ${homeMachineName(snapshot, home)}, and only a unit of the same name returns to them`;
 }
 
 /** Warns if a sticky unit's new file lacks `Sticky=yes`, so that it could leave its data. */
@@ -13,10 +13,10 @@ export function lostHomeWarnings(
   const home = snapshot.homes.get(name);
   if (home === undefined || next.isSticky) return [];
   return [
-    `its data are on ${homeName(snapshot, home)}, and without Sticky=yes it may begin empty on another machine`,
+    `its data are on ${homeMachineName(snapshot, home)}, and without Sticky=yes it may begin empty on another machine`,
   ];
 }
 
-export function homeName({ machines }: ClusterSnapshot, home: HomeContent): string {
+export function homeMachineName({ machines }: ClusterSnapshot, home: HomeContent): string {
   return machines.get(home.machine)?.hostname ?? home.hostname ?? home.machine;
 }

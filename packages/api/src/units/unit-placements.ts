@@ -1,15 +1,15 @@
 import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core';
 import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
-import { catchUpMs } from '../http/retry.ts';
+import { viewCatchUpMs } from '../http/retry.ts';
 import {
-  doesAnswer,
-  holders,
+  isStateForAssignment,
+  currentHolders,
   recordsInSnapshot,
   recordsOfDetail,
 } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
-import type { Copy, LiveStateOptions } from './live-states.ts';
+import type { UnitCopy, LiveStateOptions } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
 export interface UnitPlacements {
@@ -27,7 +27,7 @@ export interface UnitPlacements {
   readonly ended: ReadonlySet<string>;
 }
 
-export const nowhere: UnitPlacements = {
+export const noPlacements = {
   holders: new Set(),
   failed: new Set(),
   ended: new Set(),
@@ -60,7 +60,7 @@ export function placementsOf(
     const how = howDown(report, live.get(machine));
     if (how !== null) down[how].add(machine);
   }
-  const all = holders(records);
+  const all = currentHolders(records);
   const behind = all.filter(({ restarts }) => restarts < records.unit.restarts);
   const assigned = new Map(behind.map(({ machine, restarts }) => [machine, restarts]));
   return {
@@ -72,14 +72,16 @@ export function placementsOf(
 
 function upToDateHolders(records: UnitRecords): Holder[] {
   const { unit, states } = records;
-  return holders(records).flatMap((assignment) => {
+  return currentHolders(records).flatMap((assignment) => {
     const { machine } = assignment;
     const state = states.get(machine);
     const isSameContent = assignment.hash === unit.hash && hasCountersOf(unit, assignment);
     const isUpToDate =
       (isSameContent || waitsForTurn(unit, assignment)) &&
       assignment.desiredState === unit.desiredState;
-    return isUpToDate ? [{ machine, report: doesAnswer(state, assignment) ? state : null }] : [];
+    return isUpToDate
+      ? [{ machine, report: isStateForAssignment(state, assignment) ? state : null }]
+      : [];
   });
 }
 
@@ -97,7 +99,7 @@ function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'end
 }
 
 /** Returns the copies that may have gone down since their last report, or that have none. */
-function copiesToAsk(units: readonly UnitRecords[]): readonly Copy[] {
+function copiesToAsk(units: readonly UnitRecords[]): readonly UnitCopy[] {
   const copies = units
     .filter(({ unit }) => unit.desiredState === 'launched')
     .flatMap((records) =>
@@ -140,6 +142,6 @@ async function placementsInView(
 ): Promise<ReadonlyMap<string, UnitPlacements>> {
   const view = await registry.cluster();
   const latest = units.reduce((max, { modRevision }) => Math.max(max, modRevision), 0);
-  const snapshot = await view.atLeast(latest, catchUpMs);
+  const snapshot = await view.atLeast(latest, viewCatchUpMs);
   return new Map(units.map((unit) => [unit.name, placementsOf(recordsInSnapshot(snapshot, unit))]));
 }

@@ -15,7 +15,7 @@ interface Change {
  * the mistake would otherwise show only when its machine fails.
  * @returns warnings by changed unit, about itself or about unchanged units that name it
  */
-export function unmatchedPeers(
+export function unmatchedMachineOfWarnings(
   snapshot: ClusterSnapshot,
   change: Change,
 ): ReadonlyMap<string, readonly string[]> {

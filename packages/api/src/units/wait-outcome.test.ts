@@ -3,7 +3,7 @@ import type { WaitTarget } from '@muster/protocol';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitOutcome } from './wait-outcome.ts';
-import type { WaitSubject } from './wait-outcome.ts';
+import type { AwaitedUnit } from './wait-outcome.ts';
 
 interface Row {
   unit?: Partial<Unit> | null;
@@ -27,7 +27,7 @@ function records(row: Row) {
   };
 }
 
-function machinesOf({ present = ['m1', 'm2'], away = [] }: Row): WaitSubject['machines'] {
+function machinesOf({ present = ['m1', 'm2'], away = [] }: Row): AwaitedUnit['machines'] {
   return new Map(present.map((id) => [id, { awaySince: away.includes(id) ? 1 : null }]));
 }
 

@@ -14,7 +14,7 @@ import {
 import type { Assignment, Machine, UnitState } from '@muster/core';
 import { downloadPhrase } from '@muster/core/files';
 import type { WaitRequest } from '@muster/protocol';
-import { doesAnswer, holders } from '../render/current-state.ts';
+import { isStateForAssignment, currentHolders } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 
 export type WaitOutcome =
@@ -38,7 +38,7 @@ export type WaitOutcome =
     };
 
 /** What a wait needs to know about a unit; `unit` is null when it does not exist. */
-export interface WaitSubject extends Omit<UnitRecords, 'unit'> {
+export interface AwaitedUnit extends Omit<UnitRecords, 'unit'> {
   readonly unit: UnitRecords['unit'] | null;
   readonly isGlobal: boolean;
   /** Whether a global unit has a machine that it can run on now; see the function of this name. */
@@ -51,7 +51,7 @@ export interface WaitSubject extends Omit<UnitRecords, 'unit'> {
   readonly hasCheck?: (hash: string) => boolean;
 }
 
-type Records = WaitSubject & UnitRecords;
+type Records = AwaitedUnit & UnitRecords;
 
 /**
  * Decides whether a unit has reached the state that the client waits for. The outcome `failed`
@@ -59,7 +59,7 @@ type Records = WaitSubject & UnitRecords;
  * @param request - `afterRevision` is the revision of the awaited write, or 0 if it is unknown
  */
 export function waitOutcome(
-  subject: WaitSubject,
+  subject: AwaitedUnit,
   request: Pick<Required<WaitRequest>, 'until' | 'machines' | 'afterRevision'>,
 ): WaitOutcome {
   const { until, machines, afterRevision } = request;
@@ -80,7 +80,7 @@ export function waitOutcome(
   }
 }
 
-function whenGone({ assignments, states }: WaitSubject): WaitOutcome {
+function whenGone({ assignments, states }: AwaitedUnit): WaitOutcome {
   for (const machine of assignments.keys()) return pending(`still assigned to ${machine}`);
   for (const [machine, { problem, subState, kept }] of states) {
     if (kept !== undefined) return isKept(machine);
@@ -91,7 +91,7 @@ function whenGone({ assignments, states }: WaitSubject): WaitOutcome {
 }
 
 function whenPlaced(
-  subject: WaitSubject,
+  subject: AwaitedUnit,
   until: 'loaded' | 'launched',
   selected: readonly string[] | null,
 ): WaitOutcome {
@@ -101,7 +101,7 @@ function whenPlaced(
     return failed(null, `its desired state is ${unit.desiredState} now`);
   }
   const records = { ...subject, unit };
-  const all = holders(records);
+  const all = currentHolders(records);
   if (selected !== null) {
     const requested = all.filter(({ machine }) => selected.includes(machine));
     if (requested.length === 0) return failed(null, `it is not on ${selected.join(', ')} any more`);
@@ -146,7 +146,7 @@ function onMachines(
   return { type: 'done', machines, hasEnded, note: null };
 }
 
-function isPresent({ machines }: WaitSubject, id: string): boolean {
+function isPresent({ machines }: AwaitedUnit, id: string): boolean {
   return machines.get(id)?.awaySince === null;
 }
 
@@ -179,7 +179,7 @@ function onMachine(
   const download = downloadPhrase(state);
   if (download !== null) return pending(`${download} on ${assignment.machine}`);
   if (state?.subState === drainingSubState) return waitsForClients(state.machine);
-  if (!doesAnswer(state, assignment)) {
+  if (!isStateForAssignment(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);
   }
   if (until === 'launched' && state.problemDetails?.code === 'files-replaced')
@@ -193,7 +193,7 @@ function onMachine(
 }
 
 /** Returns a pending or failed outcome if the copy has not passed its health check, else null. */
-function checkOutcome(state: UnitState, hasCheck: WaitSubject['hasCheck']): WaitOutcome | null {
+function checkOutcome(state: UnitState, hasCheck: AwaitedUnit['hasCheck']): WaitOutcome | null {
   const { check, machine, hash } = state;
   if (conditionOf(state, 'launched') === 'ended' && hasCheck?.(hash ?? '') === true)
     return failed(machine, 'it has ended, so it does not pass its check');

@@ -8,11 +8,11 @@ import {
 } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
 import type { WaitLine, WaitRequest } from '@muster/protocol';
-import { fileFailure } from '../changes/failed-file.ts';
+import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
 import { hasMatchingMachine } from '../render/global-machines.ts';
-import { RollingFailures } from './rolling-failures.ts';
+import { RollingFailureDetector } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';
-import type { WaitSubject } from './wait-outcome.ts';
+import type { AwaitedUnit } from './wait-outcome.ts';
 
 export interface WaitOptions {
   readonly view: ClusterView;
@@ -37,7 +37,7 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
  * How long a wait must go without results, per unit in the cluster, before a `waiting` line is
  * explained. That plans the whole cluster, which with 20,000 units can cost a leader its lease.
  */
-const patienceMsPerUnit = 0.5;
+const explainDelayMsPerUnit = 0.5;
 
 /**
  * Watches the cluster until every unit has reached the state or failed, or until the timeout. Sends
@@ -126,8 +126,8 @@ class Wait {
       this.#lastLine = clock.monotonic();
       this.#lastResult = this.#lastLine;
     } else if (clock.monotonic() - this.#lastLine >= 2000) {
-      const patienceMs = snapshot.units.size * patienceMsPerUnit;
-      const isStuck = clock.monotonic() - this.#lastResult >= patienceMs;
+      const explainDelayMs = snapshot.units.size * explainDelayMsPerUnit;
+      const isStuck = clock.monotonic() - this.#lastResult >= explainDelayMs;
       this.#sendWaiting((some) =>
         isStuck ? this.#withReasons(some) : some.map(([unit, why]) => ({ unit, why })),
       );
@@ -202,7 +202,7 @@ class Wait {
   #lines(snapshot: ClusterSnapshot, affected: Iterable<string>): WaitLine[] {
     const { request } = this.#options;
     const lines: WaitLine[] = [];
-    const changes = new RollingFailures(snapshot, (name) => this.#subject(name, snapshot));
+    const changes = new RollingFailureDetector(snapshot, (name) => this.#subject(name, snapshot));
     for (const unit of new Set([...affected, ...this.#inTurn, ...this.#watched])) {
       const subject = this.#subject(unit, snapshot);
       const own = waitOutcome(subject, request);
@@ -239,11 +239,11 @@ class Wait {
     return lines;
   }
 
-  #subject(name: string, snapshot: ClusterSnapshot): WaitSubject {
+  #subject(name: string, snapshot: ClusterSnapshot): AwaitedUnit {
     const unit = snapshot.units.get(name) ?? null;
     const facts = storedFacts(snapshot, name, unit?.hash ?? '');
     const { rolling } = this.#options.request;
-    const isHeld = unit?.rolling !== undefined && fileFailure(snapshot, unit) !== null;
+    const isHeld = unit?.rolling !== undefined && storedFailureOfUnitFile(snapshot, unit) !== null;
     return {
       keepsFile:
         rolling !== true && (unit?.rolling?.isFileOnly === true || (rolling === false && isHeld)),

@@ -2,36 +2,36 @@ import { randomUUID } from 'node:crypto';
 import { factsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import { changeNotes } from '../changes/change-notes.ts';
-import { heededChanges } from '../changes/failed-file.ts';
-import { holdTrees, textsOf, whileHeld } from '../files/check-texts.ts';
-import { assertHeeded } from '../http/assert-heeded.ts';
+import { failedChangeNotes } from '../changes/change-notes.ts';
+import { readApplicableChanges } from '../changes/failed-file.ts';
+import { pinTrees, unitFilesOfWrites, requirePinnedTrees } from '../files/check-texts.ts';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { assertNoUnitProblems, HttpError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
 import { retryOnConflict } from '../http/retry.ts';
-import { assertOutsiders } from '../limits/trespass.ts';
-import { renderOwner } from '../render/render.ts';
-import { writeClaiming } from '../routes/claim-hosts.ts';
-import { checkInCluster, withWarnings } from './check-in-cluster.ts';
-import type { Warnings } from './check-in-cluster.ts';
+import { assertNoConfinementViolations } from '../limits/violations.ts';
+import { renderOwningProject } from '../render/render.ts';
+import { writeUnitsClaimingHosts } from '../routes/claim-hosts.ts';
+import { validateWritesInCluster, withWarnings } from './check-in-cluster.ts';
+import type { WarningsByUnit } from './check-in-cluster.ts';
 import { checkRequests, UnitFileReader } from './check-requests.ts';
-import { decideKeptWrite, decideUnitWrite, needsPlacements } from './decide-unit-write.ts';
+import { decideKeptUnitWrite, decideUnitWrite, needsPlacements } from './decide-unit-write.ts';
 import type {
-  CheckedRequest,
+  CheckedUnitRequest,
   StoredUnit,
   UnitContent,
-  UnitContext,
-  UnitDecision,
+  UnitWriteContext,
+  UnitWriteDecision,
 } from './decide-unit-write.ts';
-import { assertPassesHold } from './held-requests.ts';
+import { assertAllowedDuringHold } from './held-requests.ts';
 import type { LiveStateOptions } from './live-states.ts';
-import { nowhere, readPlacements } from './unit-placements.ts';
+import { noPlacements, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
 type Stored = ReadonlyMap<string, StoredUnit>;
 type Kept = Awaited<ReturnType<UnitRegistry['kept']>>;
-type WriteDecision = Extract<UnitDecision, { type: 'write' }>;
-type Settled = Exclude<UnitDecision, { type: 'refused' }>;
+type WriteDecision = Extract<UnitWriteDecision, { type: 'write' }>;
+type Settled = Exclude<UnitWriteDecision, { type: 'refused' }>;
 
 /**
  * Carries out requests for units: all of them, or none if one is refused.
@@ -49,17 +49,18 @@ export async function writeUnits(
   const reader = new UnitFileReader();
   const { checked, problems } = checkRequests(requests, reader);
   assertNoUnitProblems(problems);
-  if (checked.some(({ rolling }) => rolling)) assertHeeded((await registry.cluster()).snapshot());
+  if (checked.some(({ rolling }) => rolling))
+    assertFeatureSupported((await registry.cluster()).snapshot());
   const results = new Map<string, UnitResultBody>();
   const requestId = randomUUID();
   const kept = await registry.kept(checked.map(({ name }) => name));
   const created = await createUnread(registry, checked, reader, { origin, requestId, kept });
   if (created !== null) return [created];
   let remaining = checked;
-  let warnings: Warnings = new Map();
+  let warnings: WarningsByUnit = new Map();
   await retryOnConflict(async (attempt) => {
     if (remaining.length === 0) return true;
-    await assertPassesHold(registry, remaining);
+    await assertAllowedDuringHold(registry, remaining);
     const { stored, changes } = await readStored(registry, remaining);
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
     const placements = await readPlacements(registry, unitsToLocate(remaining, stored), live);
@@ -75,10 +76,10 @@ export async function writeUnits(
     // unit that is refused later was changed by another client, so its result is a conflict.
     if (attempt === 1) {
       assertNoUnitProblems(problemsOf(decided, reader));
-      warnings = await checkInCluster(registry, decided, stored);
+      warnings = await validateWritesInCluster(registry, decided, stored);
     } else {
       // Check again, because a unit destroyed meanwhile would now be recreated from its template.
-      await assertOutsiders(
+      await assertNoConfinementViolations(
         registry,
         decided.flatMap((each) => (each.type === 'write' && each.isNewContent ? each.write : [])),
       );
@@ -99,9 +100,9 @@ export async function writeUnits(
  */
 async function createUnread(
   registry: UnitRegistry,
-  requests: readonly CheckedRequest[],
+  requests: readonly CheckedUnitRequest[],
   reader: UnitFileReader,
-  context: Pick<UnitContext, 'origin' | 'requestId'> & { readonly kept: Kept },
+  context: Pick<UnitWriteContext, 'origin' | 'requestId'> & { readonly kept: Kept },
 ): Promise<UnitResultBody | null> {
   const [request] = requests;
   // An instance needs a read of its template, which the transaction does not compare.
@@ -115,7 +116,7 @@ async function createUnread(
   });
   if (problemsOf(decided, reader).length > 0) return null;
   try {
-    const warnings = await checkInCluster(registry, decided, new Map());
+    const warnings = await validateWritesInCluster(registry, decided, new Map());
     const result = (await carryOut(registry, decided, reader)).get(request.name);
     return result?.result === 'created' ? withWarnings(result, warnings) : null;
   } catch (error) {
@@ -158,7 +159,7 @@ export async function dryRunUnits(
     requestId: randomUUID(),
   });
   assertNoUnitProblems(problemsOf(decided, reader));
-  const warnings = await checkInCluster(registry, decided, stored);
+  const warnings = await validateWritesInCluster(registry, decided, stored);
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
     const { revision: _, ...result } = withWarnings(resultOf(decision, reader, 1), warnings);
@@ -185,12 +186,12 @@ function unitAfter(decision: Settled, stored: Stored): Pick<DryRunResult, 'unit'
 
 async function readStored(
   registry: UnitRegistry,
-  requests: readonly CheckedRequest[],
-): Promise<Pick<UnitContext, 'changes'> & { readonly stored: Stored }> {
+  requests: readonly CheckedUnitRequest[],
+): Promise<Pick<UnitWriteContext, 'changes'> & { readonly stored: Stored }> {
   const names = [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
   const [stored, changes] = await Promise.all([
     registry.units(names),
-    heededChanges(registry, names),
+    readApplicableChanges(registry, names),
   ]);
   return { stored, changes };
 }
@@ -198,16 +199,16 @@ async function readStored(
 /** Returns the fields of the results that concern rolling changes, by unit. */
 async function notesOf(
   registry: UnitRegistry,
-  requests: readonly CheckedRequest[],
-  decisions: readonly UnitDecision[],
-  changes: UnitContext['changes'],
+  requests: readonly CheckedUnitRequest[],
+  decisions: readonly UnitWriteDecision[],
+  changes: UnitWriteContext['changes'],
 ): Promise<ReadonlyMap<string, Partial<UnitResultBody>>> {
   const units = decisions.flatMap((each) => {
     if (each.type === 'refused') return [];
     return unitAfter(each, new Map()).unit;
   });
   const notes = new Map<string, Partial<UnitResultBody>>(
-    await changeNotes(registry, changes, units),
+    await failedChangeNotes(registry, changes, units),
   );
   const asked = new Set(requests.filter(({ rolling }) => rolling).map(({ name }) => name));
   for (const { name, rolling } of units)
@@ -217,7 +218,7 @@ async function notesOf(
 }
 
 /** Returns the units for which the decision depends on where they run. */
-function unitsToLocate(remaining: readonly CheckedRequest[], stored: Stored): Unit[] {
+function unitsToLocate(remaining: readonly CheckedUnitRequest[], stored: Stored): Unit[] {
   return remaining.flatMap((request) => {
     const unit = stored.get(request.name)?.unit;
     return unit?.desiredState === 'launched' && needsPlacements(request) ? [unit] : [];
@@ -225,7 +226,10 @@ function unitsToLocate(remaining: readonly CheckedRequest[], stored: Stored): Un
 }
 
 /** The contents of templates by name. Those in the request take precedence over stored ones. */
-function templatesOf(checked: readonly CheckedRequest[], stored: Stored): Map<string, UnitContent> {
+function templatesOf(
+  checked: readonly CheckedUnitRequest[],
+  stored: Stored,
+): Map<string, UnitContent> {
   const templates = new Map<string, UnitContent>();
   for (const [name, { unit, file }] of stored) {
     if (file !== null) templates.set(name, { hash: unit.hash, text: file });
@@ -235,33 +239,38 @@ function templatesOf(checked: readonly CheckedRequest[], stored: Stored): Map<st
 }
 
 function decideAll(
-  checked: readonly CheckedRequest[],
+  checked: readonly CheckedUnitRequest[],
   templates: ReadonlyMap<string, UnitContent>,
   {
     stored,
     placements,
     kept,
     ...common
-  }: Pick<UnitContext, 'origin' | 'requestId' | 'changes'> & {
+  }: Pick<UnitWriteContext, 'origin' | 'requestId' | 'changes'> & {
     readonly stored: Stored;
     readonly placements: ReadonlyMap<string, UnitPlacements>;
     readonly kept: Kept;
   },
-): UnitDecision[] {
+): UnitWriteDecision[] {
   return checked.map((request) => {
     const copies = kept.get(request.name);
     const context = {
       current: stored.get(request.name) ?? null,
       template: (request.template === null ? undefined : templates.get(request.template)) ?? null,
       templateProject: stored.get(request.template ?? '')?.unit.project,
-      placements: placements.get(request.name) ?? nowhere,
+      placements: placements.get(request.name) ?? noPlacements,
       ...common,
     };
-    return copies ? decideKeptWrite(request, context, copies) : decideUnitWrite(request, context);
+    return copies
+      ? decideKeptUnitWrite(request, context, copies)
+      : decideUnitWrite(request, context);
   });
 }
 
-function problemsOf(decisions: readonly UnitDecision[], reader: UnitFileReader): UnitProblem[] {
+function problemsOf(
+  decisions: readonly UnitWriteDecision[],
+  reader: UnitFileReader,
+): UnitProblem[] {
   return decisions.flatMap((decision) => {
     if (decision.type === 'refused') return [decision.problem];
     if (decision.type === 'nothing' || !decision.isNewContent) return [];
@@ -271,7 +280,7 @@ function problemsOf(decisions: readonly UnitDecision[], reader: UnitFileReader):
 
 async function carryOut(
   registry: UnitRegistry,
-  decisions: readonly UnitDecision[],
+  decisions: readonly UnitWriteDecision[],
   reader: UnitFileReader,
 ): Promise<Map<string, UnitResultBody>> {
   const results = new Map<string, UnitResultBody>();
@@ -285,11 +294,11 @@ async function carryOut(
   }
   if (changing.length === 0) return results;
   const fresh = changing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
-  await holdTrees(registry, textsOf(fresh));
+  await pinTrees(registry, unitFilesOfWrites(fresh));
   const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
-  const written = await writeClaiming(
+  const written = await writeUnitsClaimingHosts(
     registry,
-    writing.map(({ write, isNewContent }) => (isNewContent ? whileHeld(write) : write)),
+    writing.map(({ write, isNewContent }) => (isNewContent ? requirePinnedTrees(write) : write)),
     fresh,
   );
   writing.forEach((decision, i) => {
@@ -329,7 +338,7 @@ function resultOf(decision: Settled, reader: UnitFileReader, revision: number): 
     hash,
     desiredState,
     isGlobal: checked?.isGlobal ?? false,
-    ...renderOwner(isWrite ? decision.write.set : decision.stored.unit),
+    ...renderOwningProject(isWrite ? decision.write.set : decision.stored.unit),
     isNewContent: isWrite && decision.isNewContent,
     warnings: isWrite ? (checked?.warnings ?? []) : [],
   };

@@ -2,17 +2,17 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
 import { rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
-import { groupName, groupPatch } from '@muster/protocol/schemas/update-schemas';
+import { updateGroupName, updateGroupPatch } from '@muster/protocol/schemas/update-schemas';
 import type { ClusterAccess } from '../access/cluster-access.ts';
-import { writerOf } from '../http/context.ts';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { sendList } from '../lists/answer-list.ts';
-import { silenceOf, snapshotFor } from '../lists/list-snapshot.ts';
+import { sendList } from '../lists/list-handlers.ts';
+import { storeOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
 import { readMachineId } from '../v1/read-request.ts';
 import type { updateOperations } from './operations.ts';
@@ -26,9 +26,9 @@ export function updateHandlers(
   access?: ClusterAccess,
 ): HandlersOf<typeof updateOperations> {
   const { units, explainer, clock } = context;
-  const writer = (exchange: Exchange) => writerOf(exchange, context);
-  const changeGroup = async (exchange: Exchange, patch: GroupPatch | null): Promise<void> => {
-    const name = checkBody(groupName, exchange.params['group'], 'the name of a group');
+  const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
+  const changeGroup = async (exchange: HttpExchange, patch: GroupPatch | null): Promise<void> => {
+    const name = checkBody(updateGroupName, exchange.params['group'], 'the name of a group');
     sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), name, patch));
   };
   return {
@@ -37,9 +37,9 @@ export function updateHandlers(
         const machine = readMachineId(exchange.params['id'] ?? '');
         const { force, with: others = '' } = checkQuery(rebootQuery, exchange.query);
         const asked = { machine, isForced: force === 'true', rebooted: others.split(',') };
-        const snapshot = await snapshotFor(exchange, context);
+        const snapshot = await snapshotForRequest(exchange, context);
         const body = await planReboot(context, writer(exchange), snapshot, asked);
-        await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
+        await sendList(exchange, toJson({ ...body, ...(await storeOutageField(context)) }));
       },
       PUT: async (exchange) => {
         const machine = readMachineId(exchange.params['id'] ?? '');
@@ -49,8 +49,8 @@ export function updateHandlers(
     },
     '/v1/updates': {
       GET: async (exchange) => {
-        const isNeeded = concernsEtcd(await snapshotFor(exchange, context));
-        const silence = await silenceOf(context);
+        const isNeeded = concernsEtcd(await snapshotForRequest(exchange, context));
+        const silence = await storeOutageField(context);
         const members =
           isNeeded && silence.silentSince === undefined
             ? await context.members?.probe().catch(() => null)
@@ -69,7 +69,7 @@ export function updateHandlers(
     },
     '/v1/updates/{group}': {
       PATCH: async (exchange) =>
-        changeGroup(exchange, checkBody(groupPatch, await readJson(exchange))),
+        changeGroup(exchange, checkBody(updateGroupPatch, await readJson(exchange))),
       DELETE: (exchange) => changeGroup(exchange, null),
     },
   };

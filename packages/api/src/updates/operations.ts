@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { drainAnswer } from '@muster/protocol/schemas/move-answers';
+import { drainResponse } from '@muster/protocol/schemas/move-responses';
 import { listQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import * as updates from '@muster/protocol/schemas/update-schemas';
@@ -12,32 +12,32 @@ export const updateOperations = {
       roles: ['reader'],
       summary: 'What a reboot of the machine would do, and what would keep it from beginning.',
       query: Type.Object({ ...listQuery.properties, ...rebootQuery.properties }),
-      answers: { 200: drainAnswer },
+      responses: { 200: drainResponse },
     },
     PUT: {
       changesUnits: true,
       summary: 'Drains, reboots and checks the machine (202). `DELETE …/cordon` ends this.',
       body: drainRequest,
-      answers: { 202: updates.rebootBegunAnswer },
+      responses: { 202: updates.rebootBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
     },
   },
   '/v1/updates': {
     GET: snapshotOperation(
       'Which machines need a reboot, how far they are, and what they wait for.',
-      updates.updatesAnswer,
+      updates.updatesResponse,
     ),
   },
   '/v1/updates/{group}': {
     PATCH: {
       summary: 'Turns the updates of a group on, changes their settings, or pauses them.',
-      body: updates.groupPatch,
-      answers: { 200: updates.groupAnswer },
+      body: updates.updateGroupPatch,
+      responses: { 200: updates.updateGroupResponse },
       errors: ['conflict', 'not-found', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns them off: no machine of the group is rebooted unasked.',
-      answers: { 200: updates.groupAnswer },
+      responses: { 200: updates.updateGroupResponse },
       errors: ['conflict', 'not-found'],
     },
   },

@@ -1,9 +1,9 @@
 import type { ClusterSnapshot, Machine } from '@muster/core';
 import type { DrainBody } from '@muster/protocol';
-import type { ApiContext, Writer } from '../http/context.ts';
+import type { ApiContext, WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { renderDrain } from '../render/drain.ts';
-import { rebootable, rebootRecord } from './write-reboot.ts';
+import { machineToRebootOrError, rebootRecord } from './write-reboot.ts';
 
 interface Asked {
   readonly machine: string;
@@ -15,7 +15,7 @@ interface Asked {
 /** Previews the reboot of a machine with the leader's own decision logic. Nothing is written. */
 export async function planReboot(
   context: ApiContext,
-  writer: Writer,
+  writer: WriteContext,
   snapshot: ClusterSnapshot,
   asked: Asked,
 ): Promise<DrainBody> {
@@ -30,7 +30,7 @@ export async function planReboot(
   const latest = (await context.units.cluster()).snapshot();
   const others = rebooted.filter((each) => each !== id);
   const plan = renderDrain(withReboots(latest, others, { writer, isForced }), explainer, asked);
-  const refusal = rebootable(latest, id);
+  const refusal = machineToRebootOrError(latest, id);
   if (refusal instanceof HttpError) return { ...plan, obstacle: refusal.message };
   if (latest.leader === null) return { ...plan, obstacle: 'there is no leader' };
   const requested = withReboots(withMembers(latest, id, etcdMembers), [id], { writer, isForced });
@@ -64,7 +64,7 @@ function withMembers(
 function withReboots(
   snapshot: ClusterSnapshot,
   ids: readonly string[],
-  { writer, isForced }: { readonly writer: Writer; readonly isForced: boolean },
+  { writer, isForced }: { readonly writer: WriteContext; readonly isForced: boolean },
 ): ClusterSnapshot {
   const maintenance = new Map(snapshot.maintenance);
   for (const id of ids) {

@@ -2,18 +2,18 @@ import { defaultUpdateSettings, InvalidInputError, NotFoundError, parseWindow } 
 import type { Origin, UpdateGroup } from '@muster/core';
 import type { GroupPatch } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import type { GroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
-import { assertHeeded } from '../http/assert-heeded.ts';
-import type { Writer } from '../http/context.ts';
+import type { UpdateGroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderGroup } from './render-updates.ts';
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
-  writer: Writer,
+  writer: WriteContext,
   name: string,
   patch: GroupPatch | null,
-): Promise<GroupWrittenBody> {
+): Promise<UpdateGroupWrittenBody> {
   const window = patch?.window ?? null;
   const parsed = window === null ? null : parseWindow(window);
   if (typeof parsed === 'string')
@@ -24,7 +24,7 @@ export async function writeUpdateGroup(
   const message = `the group ${name} is being changed by others, try again`;
   return retryWithSnapshot(writer, message, async (snapshot) => {
     const stored = snapshot.updateGroups.get(name);
-    if (isSetting) assertHeeded(snapshot, 'reboots');
+    if (isSetting) assertFeatureSupported(snapshot, 'reboots');
     else if (stored === undefined) {
       const on = [...snapshot.updateGroups.keys()].sort().join(', ');
       throw new NotFoundError(

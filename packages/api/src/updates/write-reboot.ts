@@ -3,21 +3,21 @@ import type { ClusterSnapshot, Machine, MachineTask, Maintenance, RebootTask } f
 import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { rebootHistory, writeMaintenance } from '../machines/write-maintenance.ts';
-import type { Writer } from '../http/context.ts';
-import { olderVersionProblem } from '../http/assert-heeded.ts';
+import type { WriteContext } from '../http/context.ts';
+import { olderVersionProblem } from '../http/assert-supported.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.
  * @throws {HttpError} 409 when the machine cannot be rebooted, or as `writeMaintenance` does
  */
 export async function writeReboot(
-  writer: Writer,
+  writer: WriteContext,
   id: string,
   { force = false }: DrainRequest,
 ): Promise<RebootBegunBody> {
   let answer: Pick<RebootBegunBody, 'bootId' | 'result'> = { bootId: '', result: 'begun' };
   const { revision } = await writeMaintenance(writer, id, (stored, snapshot) => {
-    const machine = rebootable(snapshot, id);
+    const machine = machineToRebootOrError(snapshot, id);
     if (machine instanceof HttpError) throw machine;
     const record = rebootRecord(writer, snapshot, machine, force);
     const hasJoined = stored?.task?.type === 'reboot' && stored.task.state !== 'checking';
@@ -28,7 +28,7 @@ export async function writeReboot(
 }
 
 /** Returns the machine, or the error with which a request to reboot it is refused. */
-export function rebootable(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
+export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
   const older = olderVersionProblem(snapshot, 'reboots');
   if (older !== null) return new HttpError(409, 'older-version', older);
   const machine = snapshot.machines.get(id);
@@ -40,7 +40,7 @@ export function rebootable(snapshot: ClusterSnapshot, id: string): Machine | Htt
 
 /** The record of a machine after a request to reboot it. */
 export function rebootRecord(
-  { origin, clock }: Pick<Writer, 'origin' | 'clock'>,
+  { origin, clock }: Pick<WriteContext, 'origin' | 'clock'>,
   snapshot: ClusterSnapshot,
   machine: Machine,
   isForced: boolean,

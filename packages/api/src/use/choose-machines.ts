@@ -7,7 +7,7 @@ type Records = Omit<ClusterSnapshot, 'projects'> & {
   readonly projects: { has(name: string): boolean };
 };
 
-export interface ChosenMachine {
+export interface UsageSourceMachine {
   readonly machine: string;
   /** The machine's presence record, or undefined if it is absent. */
   readonly presence: Pick<Machine, 'apiUrl'> | undefined;
@@ -18,7 +18,7 @@ export interface ChosenMachine {
  * Returns the machines that have any of the wanted units.
  * @throws {NotFoundError} for an unknown project
  */
-export function chooseMachines(snapshot: Records, query: UseQuery): ChosenMachine[] {
+export function machinesToPollForUsage(snapshot: Records, query: UseQuery): UsageSourceMachine[] {
   const { project } = query;
   if (project !== undefined && !snapshot.projects.has(project)) {
     throw new NotFoundError(`project ${quoted(project)} does not exist`);

@@ -1,13 +1,17 @@
-import { countersAnswer, useAnswer, useQuery } from '@muster/protocol/schemas/use-schemas';
+import {
+  usageCountersResponse,
+  usageResponse,
+  usageQuery,
+} from '@muster/protocol/schemas/use-schemas';
 import type { Operations } from '../v1/openapi.ts';
 
-export const useOperations = {
+export const usageOperations = {
   '/v1/use': {
     GET: {
       roles: ['reader'],
       summary: 'The counters of CPU, memory and I/O of each unit. Its machine is asked now.',
-      query: useQuery,
-      answers: { 200: useAnswer },
+      query: usageQuery,
+      responses: { 200: usageResponse },
       errors: ['not-found', 'too-many-streams'],
     },
   },
@@ -15,7 +19,7 @@ export const useOperations = {
     GET: {
       roles: ['server'],
       summary: 'The counters of the units of this machine. For other daemons.',
-      answers: { 200: countersAnswer },
+      responses: { 200: usageCountersResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],
     },

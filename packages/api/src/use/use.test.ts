@@ -6,8 +6,8 @@ import type { Peers } from '../http/peers.ts';
 import { fakePeers } from '../testing/fake-peers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { collectUsage } from './ask-machines.ts';
-import { chooseMachines } from './choose-machines.ts';
+import { collectUsage } from './collect-usage.ts';
+import { machinesToPollForUsage } from './choose-machines.ts';
 
 jest.setTimeout(30_000);
 
@@ -69,7 +69,7 @@ describe('GET /v1/use', () => {
         units.set(name, { ...unit, project: { name: 'shop', revision: 1 } });
     }
     const records = { ...snapshot, units, projects: new Set(['shop']), machines: new Map() };
-    expect(chooseMachines(records, { project: 'shop' })).toEqual([
+    expect(machinesToPollForUsage(records, { project: 'shop' })).toEqual([
       { machine: there, presence: undefined, units: new Set(['web@1.service']) },
     ]);
   });

@@ -4,8 +4,8 @@ import type { ValueError } from '@sinclair/typebox/errors';
 import { Check } from '@sinclair/typebox/value';
 import { InvalidInputError } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import type { Body, Faults } from '@muster/protocol/schemas/schema';
-import type { Exchange } from '../http/exchange.ts';
+import type { BodyOf, ValidationMessages } from '@muster/protocol/schemas/schema';
+import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 
 /**
@@ -13,20 +13,20 @@ import { readJson } from '../http/request-body.ts';
  * @param name - what the message calls the body itself
  * @throws {InvalidInputError} for one fault, with the field's path and what belongs there
  */
-export function checkBody<S extends TSchema>(schema: S, body: unknown, name = 'body'): Body<S> {
-  if (fits(schema, body)) return body;
+export function checkBody<S extends TSchema>(schema: S, body: unknown, name = 'body'): BodyOf<S> {
+  if (matchesSchema(schema, body)) return body;
   const error = firstError(Errors(schema, body));
   if (error === null) throw new TypeError('the body does not fit its schema, but has no error');
   throw new InvalidInputError(describe(error, { body, name }));
 }
 
 /** Checks the parameters of a URL that the schema names. Others are ignored. */
-export function checkQuery<S extends TObject>(schema: S, query: URLSearchParams): Body<S> {
+export function checkQuery<S extends TObject>(schema: S, query: URLSearchParams): BodyOf<S> {
   const names = Object.keys(schema.properties).filter((name) => query.has(name));
   return checkBody(schema, Object.fromEntries(names.map((name) => [name, query.get(name)])));
 }
 
-export function fits<S extends TSchema>(schema: S, body: unknown): body is Body<S> {
+export function matchesSchema<S extends TSchema>(schema: S, body: unknown): body is BodyOf<S> {
   return Check(schema, body);
 }
 
@@ -52,7 +52,7 @@ interface Root {
 
 function describe(error: ValueError, root: Root): string {
   const { type, path, value } = error;
-  const schema: TSchema & Faults = error.schema;
+  const schema: TSchema & ValidationMessages = error.schema;
   if (type === ValueErrorType.ObjectAdditionalProperties) {
     return describeUnknownKey(path, schema, root);
   }
@@ -62,7 +62,11 @@ function describe(error: ValueError, root: Root): string {
   return `${shownPath(path, root)} ${faultIn(schema, { type, value })}`;
 }
 
-function describeUnknownKey(path: string, schema: TSchema & Faults, root: Root): string {
+function describeUnknownKey(
+  path: string,
+  schema: TSchema & ValidationMessages,
+  root: Root,
+): string {
   const end = path.lastIndexOf('/');
   const key = unescapeKey(path.slice(end + 1));
   if (schema.keyFault !== undefined) return schema.keyFault(key);
@@ -90,7 +94,7 @@ function errorOfVariant({ errors, path }: ValueError): ValueError | null {
 }
 
 function faultIn(
-  schema: TSchema & Faults,
+  schema: TSchema & ValidationMessages,
   { type, value }: Pick<ValueError, 'type' | 'value'>,
 ): string {
   const isEmpty =
@@ -135,13 +139,13 @@ function unescapeKey(key: string): string {
  * null for any invalid one, and the caller reports it with a fixed message.
  */
 export async function readSecretBody<S extends TSchema>(
-  exchange: Exchange,
+  exchange: HttpExchange,
   schema: S,
   maxBytes: number,
-): Promise<Body<S> | null> {
+): Promise<BodyOf<S> | null> {
   const body = await readJson(exchange, maxBytes).catch((error: unknown) => {
     if (error instanceof InvalidInputError) return null;
     throw error;
   });
-  return fits(schema, body) ? body : null;
+  return matchesSchema(schema, body) ? body : null;
 }

@@ -1,14 +1,14 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
-import { holderName, tokenId } from '@muster/protocol/schemas/access-schemas';
+import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
-import { errorAnswer, errorCodes } from '@muster/protocol/schemas/error-codes';
+import { errorResponse, errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { listQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
-import { groupName } from '@muster/protocol/schemas/update-schemas';
-import { isChange, isForDeployers } from '../http/permission.ts';
+import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
+import { isMutatingRequest, isForDeployers } from '../http/permission.ts';
 import type { Permission } from '../http/permission.ts';
 
 /** One method of one route. */
@@ -20,7 +20,7 @@ interface Operation extends Permission {
   /** The content type of the request body. The default is JSON. */
   readonly bodyType?: string;
   /** The schema of the response for each status. For a stream, that of one line or event. */
-  readonly answers: Readonly<Record<number, TSchema>>;
+  readonly responses: Readonly<Record<number, TSchema>>;
   /** The content type of the response. The default is JSON. */
   readonly contentType?: string;
   /** The error codes of this operation, besides those that all operations have. */
@@ -40,10 +40,10 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   name: unitName,
   id: machineId,
   project: projectName,
-  group: groupName,
+  group: updateGroupName,
   credential: credentialName,
   token: tokenId,
-  holder: holderName,
+  holder: identityName,
   digest: treeDigest,
 };
 
@@ -81,7 +81,7 @@ function describeOperation(
   path: string,
   components: Components,
 ): Json {
-  const { summary, query, headers, body, answers, isLocal, errors = [] } = operation;
+  const { summary, query, headers, body, responses, isLocal, errors = [] } = operation;
   const { contentType = 'application/json', bodyType = 'application/json', roles = [] } = operation;
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => name);
   const inPath = Object.fromEntries(names.map((name) => [name, pathParameters[name]]));
@@ -91,7 +91,7 @@ function describeOperation(
     ...(body === undefined ? [] : bodyErrors),
     ...(operation.changesUnits === true ? (['restore-held'] as const) : []),
     ...(operation.deployers === undefined ? [] : (['not-found'] as const)),
-    ...(operation.deployers !== undefined && isChange(method, operation)
+    ...(operation.deployers !== undefined && isMutatingRequest(method, operation)
       ? (['over-budget'] as const)
       : []),
     ...errors,
@@ -117,7 +117,7 @@ function describeOperation(
           requestBody: { required: true, content: contentOf(bodyType, body, components) },
         }),
     responses: {
-      ...mapEntries(answers, (schema) => {
+      ...mapEntries(responses, (schema) => {
         return { description: 'Success.', content: contentOf(contentType, schema, components) };
       }),
       ...errorResponses([...new Set(codes)], components),
@@ -148,7 +148,7 @@ function errorResponses(codes: readonly ErrorCode[], components: Components): Js
       status,
       {
         description: lines.join('\n'),
-        content: contentOf('application/json', errorAnswer, components),
+        content: contentOf('application/json', errorResponse, components),
       },
     ]),
   );
@@ -188,5 +188,5 @@ export function snapshotOperation(
   response: TSchema,
   errors: readonly ErrorCode[] = [],
 ): Operation {
-  return { roles: ['reader'], summary, query: listQuery, answers: { 200: response }, errors };
+  return { roles: ['reader'], summary, query: listQuery, responses: { 200: response }, errors };
 }

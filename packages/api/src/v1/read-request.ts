@@ -22,7 +22,7 @@ import {
   unitsRequest,
   waitRequest,
 } from '@muster/protocol/schemas/requests';
-import { checkBody, checkQuery, fits } from './check-body.ts';
+import { checkBody, checkQuery, matchesSchema } from './check-body.ts';
 
 /*
  * Each function reads a body, a query or a part of the path. It throws {InvalidInputError} with one
@@ -94,7 +94,7 @@ export function readMachineId(id: string): string {
 }
 
 export function isMachineId(id: string): boolean {
-  return fits(machineId, id);
+  return matchesSchema(machineId, id);
 }
 
 export function readUnitName(name: string): string {

@@ -2,11 +2,11 @@ import * as Type from '@sinclair/typebox';
 import { accessRoles } from '@muster/core';
 import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
-import { count, nullable, request, words } from './schema.ts';
+import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
 
-const role = words(accessRoles);
+const role = stringEnum(accessRoles);
 const project = Type.Optional(projectName);
-const time = count({ maximum: 8e15, description: 'In ms since the epoch.' });
+const time = unsignedInt({ maximum: 8e15, description: 'In ms since the epoch.' });
 const details = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What a machine and a server tell each other about etcd.',
 });
@@ -17,13 +17,13 @@ export const tokenId = Type.String({
   fault: () => 'must be the 12 characters that "musterctl token list" shows',
 });
 
-export const holderName = Type.String({
+export const identityName = Type.String({
   pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$',
   description: 'The name of a person or program, or a machine-id.',
   fault: () => 'must be a name or machine-id that "musterctl certificate list" shows',
 });
 
-export const applicant = request({
+export const joiningMachine = strictObject({
   id: machineId,
   hostname: Type.String({
     pattern: '^[!-~]{1,253}$',
@@ -32,15 +32,15 @@ export const applicant = request({
   address: nullable(Type.String(), { description: 'The IP address. A server needs one.' }),
 });
 
-export const joinRequest = request({
+export const joinRequest = strictObject({
   secret: Type.String({ description: 'The part of the token after its last underscore.' }),
   request: Type.String({ description: 'PKCS #10 in PEM. Only its key (P-256) is used.' }),
   time,
-  machine: Type.Optional(applicant),
+  machine: Type.Optional(joiningMachine),
   details: Type.Optional(details),
 });
 
-export const credentialsAnswer = Type.Object(
+export const issuedCertificatesResponse = Type.Object(
   {
     cluster: Type.String({ description: 'The name of the cluster, for people.' }),
     name: Type.String(),
@@ -58,7 +58,7 @@ export const credentialsAnswer = Type.Object(
   { title: 'Credentials' },
 );
 
-export const tokenRequest = request({
+export const tokenRequest = strictObject({
   role,
   project,
   name: Type.Optional(
@@ -70,7 +70,7 @@ export const tokenRequest = request({
     }),
   ),
   validSeconds: Type.Optional(
-    count({
+    unsignedInt({
       minimum: 1,
       maximum: 3653 * 24 * 3600,
       description: 'Default: 24 hours.',
@@ -79,7 +79,7 @@ export const tokenRequest = request({
   ),
 });
 
-export const tokenAnswer = Type.Object(
+export const tokenResponse = Type.Object(
   {
     id: tokenId,
     role,
@@ -91,25 +91,25 @@ export const tokenAnswer = Type.Object(
   { title: 'Token' },
 );
 
-export const newTokenAnswer = Type.Object({
-  ...tokenAnswer.properties,
+export const newTokenResponse = Type.Object({
+  ...tokenResponse.properties,
   token: Type.String({ description: 'It is not stored, and cannot be shown again.' }),
   servers: Type.Optional(servers),
 });
 
-export const tokensAnswer = Type.Object({ tokens: Type.Array(tokenAnswer) });
+export const tokensResponse = Type.Object({ tokens: Type.Array(tokenResponse) });
 
-export const holderAnswer = Type.Object(
+export const identityResponse = Type.Object(
   {
     name: Type.String(),
     role,
     project,
     hostname: nullable(Type.String()),
-    state: words(['valid', 'expired', 'revoked']),
+    state: stringEnum(['valid', 'expired', 'revoked']),
     expiresAt: time,
     revokedBy: nullable(Type.String()),
   },
   { title: 'Certificate', description: 'Stands for all certificates with this name.' },
 );
 
-export const holdersAnswer = Type.Object({ certificates: Type.Array(holderAnswer) });
+export const identitiesResponse = Type.Object({ certificates: Type.Array(identityResponse) });

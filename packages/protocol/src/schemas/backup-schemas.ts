@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
-import { words } from './schema.ts';
+import { stringEnum } from './schema.ts';
 
 export const backupQuery = Type.Object({
   files: Type.Optional(
-    words(['all', 'available', 'none'], {
+    stringEnum(['all', 'available', 'none'], {
       description:
         'Which trees of `Files=` the backup has. `all` is the default, and fails if no machine sends a tree that a unit needs.',
     }),

@@ -1,14 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { credentialNameProblem } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { count, nullable, request, words } from './schema.ts';
-import type { Body } from './schema.ts';
+import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import type { BodyOf } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */
 
 const unit = Type.String();
 
-export const namesAnswer = Type.Object(
+export const namesResponse = Type.Object(
   {
     revision,
     names: Type.Array(
@@ -16,7 +16,7 @@ export const namesAnswer = Type.Object(
         name: Type.String(),
         isGroup: Type.Boolean({ description: 'It is the name of all instances of a template.' }),
         address: Type.String(),
-        ports: Type.Array(Type.Object({ port: count(), protocol: Type.String() })),
+        ports: Type.Array(Type.Object({ port: unsignedInt(), protocol: Type.String() })),
         unit,
         machine,
         isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
@@ -34,7 +34,7 @@ export const namesAnswer = Type.Object(
   { title: 'Names' },
 );
 
-export const targetsAnswer = Type.Array(
+export const prometheusTargetsResponse = Type.Array(
   Type.Object({
     targets: Type.Array(Type.String(), { description: 'One `address:port`.' }),
     labels: Type.Record(Type.String(), Type.String(), {
@@ -45,7 +45,7 @@ export const targetsAnswer = Type.Array(
   { title: 'Targets' },
 );
 
-export const homesAnswer = Type.Object(
+export const homesResponse = Type.Object(
   {
     revision,
     homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
@@ -65,13 +65,13 @@ export const credentialName = Type.String({
 const value = Type.String({ description: 'Up to 1 MiB, in base64.' });
 const units = Type.Array(unit, { description: 'The units that name it. Sorted.' });
 
-export const credentialsListAnswer = Type.Object(
+export const credentialsListResponse = Type.Object(
   {
     revision,
     credentials: Type.Array(
       Type.Object({
         name: Type.String(),
-        size: count({ description: 'In bytes.' }),
+        size: unsignedInt({ description: 'In bytes.' }),
         origin,
         units,
       }),
@@ -81,7 +81,7 @@ export const credentialsListAnswer = Type.Object(
   { title: 'CredentialList' },
 );
 
-export const credentialRequest = request(
+export const credentialRequest = strictObject(
   {
     value,
     restart: Type.Optional(
@@ -94,16 +94,16 @@ export const credentialRequest = request(
   { title: 'CredentialRequest' },
 );
 
-export const undoRequest = request(
+export const undoCredentialRequest = strictObject(
   { force: Type.Optional(Type.Boolean({ description: 'Tries a rolled-back value again.' })) },
   { title: 'CredentialUndoRequest' },
 );
 
-export const credentialWrittenAnswer = Type.Object(
+export const credentialWrittenResponse = Type.Object(
   {
     revision,
     name: Type.String(),
-    result: words(['created', 'updated', 'unchanged', 'removed']),
+    result: stringEnum(['created', 'updated', 'unchanged', 'removed']),
     warnings: Type.Optional(
       Type.Array(Type.String(), { description: 'Units that cannot start with this value.' }),
     ),
@@ -111,20 +111,20 @@ export const credentialWrittenAnswer = Type.Object(
   { title: 'CredentialWritten' },
 );
 
-export const credentialValueAnswer = Type.Object(
-  { revision: count({ description: 'When the value was set.' }), value },
+export const credentialValueResponse = Type.Object(
+  { revision: unsignedInt({ description: 'When the value was set.' }), value },
   { title: 'CredentialValue' },
 );
 
 const proxyLoading = Type.Object(
   {
-    valueRevision: count({ description: 'When the value was set.' }),
+    valueRevision: unsignedInt({ description: 'When the value was set.' }),
     unused: nullable(Type.String({ description: 'For people: why no proxy loads it now.' })),
     machines: Type.Array(
       Type.Object({
         machine,
         hostname: nullable(Type.String()),
-        state: words(['waiting', 'loaded', 'refused', 'skipped'], {
+        state: stringEnum(['waiting', 'loaded', 'refused', 'skipped'], {
           description: '`skipped`: the machine is absent or away.',
         }),
         reason: nullable(reason),
@@ -134,14 +134,14 @@ const proxyLoading = Type.Object(
   { description: 'Only for a credential of the proxy, which loads it without a restart.' },
 );
 
-export const restartsAnswer = Type.Object(
+export const credentialRestartsResponse = Type.Object(
   {
     revision,
     copies: Type.Array(
       Type.Object({
         unit,
         machine,
-        state: words(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
+        state: stringEnum(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
           description:
             '`stuck`: its turn does not come by itself. `skipped`: it does not run, or its machine is absent.',
         }),
@@ -157,10 +157,10 @@ export const restartsAnswer = Type.Object(
   { title: 'CredentialRestarts' },
 );
 
-export type NamesBody = Body<typeof namesAnswer>;
-export type TargetsBody = Body<typeof targetsAnswer>;
-export type HomesBody = Body<typeof homesAnswer>;
-export type CredentialListBody = Body<typeof credentialsListAnswer>;
-export type CredentialWrittenBody = Body<typeof credentialWrittenAnswer>;
-export type CredentialValueBody = Body<typeof credentialValueAnswer>;
-export type RestartsBody = Body<typeof restartsAnswer>;
+export type NamesBody = BodyOf<typeof namesResponse>;
+export type PrometheusTargetsBody = BodyOf<typeof prometheusTargetsResponse>;
+export type HomesBody = BodyOf<typeof homesResponse>;
+export type CredentialListBody = BodyOf<typeof credentialsListResponse>;
+export type CredentialWrittenBody = BodyOf<typeof credentialWrittenResponse>;
+export type CredentialValueBody = BodyOf<typeof credentialValueResponse>;
+export type RestartsBody = BodyOf<typeof credentialRestartsResponse>;

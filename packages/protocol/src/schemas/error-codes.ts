@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { count, nullable } from './schema.ts';
+import { unsignedInt, nullable } from './schema.ts';
 
 /** The codes of errors, each with its HTTP status and its meaning. */
 export const errorCodes = {
@@ -66,7 +66,7 @@ export const errorCodes = {
 
 export type ErrorCode = keyof typeof errorCodes;
 
-export const errorAnswer = Type.Object(
+export const errorResponse = Type.Object(
   {
     error: Type.Object({
       code: Type.String({ description: 'Stable, for programs.' }),
@@ -78,13 +78,13 @@ export const errorAnswer = Type.Object(
             code: Type.String(),
             message: Type.String({ description: 'A sentence that names the unit.' }),
             reason: Type.String({ description: 'The same without the unit and the line.' }),
-            line: nullable(count(), { description: 'Line of the unit file, from 1.' }),
+            line: nullable(unsignedInt(), { description: 'Line of the unit file, from 1.' }),
             rule: Type.Optional(Type.String({ description: 'The broken rule of confinement.' })),
           }),
           { description: 'The units of the request that are refused.' },
         ),
       ),
-      oldest: Type.Optional(count({ description: 'With `compacted`: continue after this.' })),
+      oldest: Type.Optional(unsignedInt({ description: 'With `compacted`: continue after this.' })),
     }),
   },
   { title: 'Error' },

@@ -15,7 +15,7 @@ import type {
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
 import type { GroupPatch } from './update-schemas.ts';
-import type { Transition } from './transition.ts';
+import type { RecordTransition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
 export const eventTypes = [
@@ -123,15 +123,15 @@ type BrakeFacts = Pick<Brake, 'isOn' | 'machines'>;
 type EventDetails =
   | {
       readonly type: 'unit-submitted' | 'unit-changed' | 'unit-destroyed';
-      readonly details: Transition<UnitFacts>;
+      readonly details: RecordTransition<UnitFacts>;
     }
   | {
       readonly type: 'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn';
-      readonly details: Transition<AssignmentFacts>;
+      readonly details: RecordTransition<AssignmentFacts>;
     }
   | {
       readonly type: 'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy';
-      readonly details: Transition<StateFacts>;
+      readonly details: RecordTransition<StateFacts>;
     }
   | {
       readonly type: 'change-failed' | 'change-rolled-back' | 'change-cleared';
@@ -144,35 +144,35 @@ type EventDetails =
   | {
       readonly type:
         'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left';
-      readonly details: Transition<MachineFacts>;
+      readonly details: RecordTransition<MachineFacts>;
     }
   | {
       /**
        * The metadata that operators have set. null hides a key of the machine's own configuration.
        */
       readonly type: 'metadata-changed';
-      readonly details: Transition<MachineSettings['metadata']>;
+      readonly details: RecordTransition<MachineSettings['metadata']>;
     }
   | {
       readonly type: MaintenanceEventType;
-      readonly details: Transition<MaintenanceFacts>;
+      readonly details: RecordTransition<MaintenanceFacts>;
     }
   | {
       readonly type: 'loss-accepted' | 'machine-forgotten';
-      readonly details: Transition<LossFacts>;
+      readonly details: RecordTransition<LossFacts>;
     }
   | {
       readonly type: 'restore-accepted' | 'restore-over';
-      readonly details: Transition<Pick<Restore, 'id' | 'hold'>>;
+      readonly details: RecordTransition<Pick<Restore, 'id' | 'hold'>>;
     }
   | {
       readonly type: 'policy-changed';
-      readonly details: Transition<Pick<Policy, 'placement' | 'rebalance'>>;
+      readonly details: RecordTransition<Pick<Policy, 'placement' | 'rebalance'>>;
     }
   | {
       readonly type:
         'rebalance-begun' | 'rebalance-stopped' | 'rebalance-failed' | 'rebalance-over';
-      readonly details: Transition<RebalanceFacts>;
+      readonly details: RecordTransition<RebalanceFacts>;
     }
   | {
       readonly type: 'rollout-begun' | 'rollout-done' | 'project-destroyed';
@@ -190,13 +190,16 @@ type EventDetails =
       readonly type: 'run-begun';
       readonly details: { readonly id: string; readonly program: string | null };
     }
-  | { readonly type: 'home-changed'; readonly details: Transition<{ readonly machine: string }> }
-  | { readonly type: 'updates-changed'; readonly details: Transition<GroupFacts> }
+  | {
+      readonly type: 'home-changed';
+      readonly details: RecordTransition<{ readonly machine: string }>;
+    }
+  | { readonly type: 'updates-changed'; readonly details: RecordTransition<GroupFacts> }
   | {
       readonly type: 'certificate-issued' | 'certificate-revoked';
       readonly details: Pick<Holder, 'name' | 'role' | 'token'>;
     }
-  | { readonly type: 'brake-on' | 'brake-off'; readonly details: Transition<BrakeFacts> }
+  | { readonly type: 'brake-on' | 'brake-off'; readonly details: RecordTransition<BrakeFacts> }
   | {
       readonly type: 'leader-elected' | 'leader-lost';
       readonly details: { readonly apiUrl: string | null };

@@ -1,16 +1,16 @@
 import * as Type from '@sinclair/typebox';
 import { maxProjectUnits } from '@muster/core';
-import { origin, revision, silentSince } from './common-answers.ts';
-import { count, nullable, request } from './schema.ts';
+import { origin, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, strictObject } from './schema.ts';
 
-const port = count({ maximum: 65_535 });
+const port = unsignedInt({ maximum: 65_535 });
 const texts = (maxItems: number, description: string) =>
   Type.Array(Type.String({ maxLength: 255 }), { maxItems, description });
 
 const quota = {
-  memoryBytes: count({ description: 'The sum of `MemoryMax=`.' }),
-  milliCpus: count({ description: 'The sum of `CPUQuota=`, in thousandths of a CPU.' }),
-  units: count({ description: 'The number of units, without templates.' }),
+  memoryBytes: unsignedInt({ description: 'The sum of `MemoryMax=`.' }),
+  milliCpus: unsignedInt({ description: 'The sum of `CPUQuota=`, in thousandths of a CPU.' }),
+  units: unsignedInt({ description: 'The number of units, without templates.' }),
 };
 const lists = {
   hosts: texts(1000, 'The hosts that `Route=` may name.'),
@@ -21,12 +21,12 @@ const lists = {
   ),
 };
 
-export const limitsRequest = request(
+export const limitsRequest = strictObject(
   {
     memoryBytes: Type.Optional(quota.memoryBytes),
     milliCpus: Type.Optional(quota.milliCpus),
-    units: Type.Optional(count({ maximum: maxProjectUnits })),
-    ports: Type.Optional(Type.Array(request({ first: port, last: port }), { maxItems: 32 })),
+    units: Type.Optional(unsignedInt({ maximum: maxProjectUnits })),
+    ports: Type.Optional(Type.Array(strictObject({ first: port, last: port }), { maxItems: 32 })),
     hosts: Type.Optional(lists.hosts),
     machines: Type.Optional(lists.machines),
     denyAddresses: Type.Optional(lists.denyAddresses),
@@ -47,7 +47,7 @@ const limits = Type.Object(
     ...lists,
     origin,
     used: Type.Object(quota),
-    eligibleMachines: count({ description: 'How many present machines may run its units.' }),
+    eligibleMachines: unsignedInt({ description: 'How many present machines may run its units.' }),
     withoutPortFilter: Type.Array(Type.Object({ id: Type.String(), hostname: Type.String() }), {
       description: 'Those of them whose systemd ignores `SocketBindDeny=`.',
     }),
@@ -55,9 +55,9 @@ const limits = Type.Object(
   { title: 'ProjectLimits' },
 );
 
-export const limitsAnswer = Type.Object({ revision, limits: Type.Array(limits), silentSince });
+export const limitsResponse = Type.Object({ revision, limits: Type.Array(limits), silentSince });
 
-export const limitsWrittenAnswer = Type.Object({
+export const limitsWrittenResponse = Type.Object({
   revision,
   limits: nullable(limits, { description: 'null: they are removed.' }),
   warnings: Type.Array(Type.String()),

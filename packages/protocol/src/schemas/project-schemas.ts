@@ -1,8 +1,8 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
+import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
-import { count, nullable, request, requestList, words } from './schema.ts';
+import { unsignedInt, nullable, strictObject, requestList, stringEnum } from './schema.ts';
 
 /** The schemas for projects, which are directories of unit files that are applied as a whole. */
 
@@ -14,16 +14,16 @@ export const projectName = Type.String({
 
 const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
 
-const wantedUnit = request({
+const wantedUnit = strictObject({
   name: unitName,
   file: Type.Optional(
     Type.String({ description: 'Without it, an instance has the file of its template.' }),
   ),
-  desiredState: words(desiredStates),
+  desiredState: stringEnum(desiredStates),
   isCounted: flag('For a template: `units` has all the instances that it should have.'),
 });
 
-export const projectRequest = request(
+export const projectRequest = strictObject(
   {
     units: Type.Optional(
       requestList(wantedUnit, {
@@ -33,14 +33,14 @@ export const projectRequest = request(
       }),
     ),
     undo: Type.Optional(
-      count({
+      unsignedInt({
         description:
           'Brings back the units of this revision. 0: of the last completed one before the present.',
       }),
     ),
     destroy: flag('Destroys all units of the project, and its history.'),
     commit: Type.Optional(
-      request({
+      strictObject({
         id: Type.String({
           pattern: '^[0-9a-f]{4,64}(-dirty)?$',
           fault: () => 'must be the hash of a commit',
@@ -51,16 +51,18 @@ export const projectRequest = request(
     bringsFiles,
     prune: flag('Destroys units of the project that are not among `units`.'),
     most: Type.Optional(
-      count({ description: 'How many `prune` may destroy. Default: half of the project, or 2.' }),
+      unsignedInt({
+        description: 'How many `prune` may destroy. Default: half of the project, or 2.',
+      }),
     ),
     adopt: flag('Takes over units that belong to no project, or to another one.'),
     reset: flag('Also undoes what was changed by hand.'),
     force: flag('Accepts options of `[X-Fleet]` that look misspelt.'),
     base: Type.Optional(
-      count({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
+      unsignedInt({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
     ),
     sync: Type.Optional(
-      request(
+      strictObject(
         {
           hash: Type.String({ pattern: '^[0-9a-f]{64}$', fault: () => 'must be a SHA-256 in hex' }),
           before: nullable(Type.String()),
@@ -74,31 +76,35 @@ export const projectRequest = request(
 );
 
 const source = {
-  number: count({ description: 'The revision of the project, from 1.' }),
+  number: unsignedInt({ description: 'The revision of the project, from 1.' }),
   origin,
   subject: nullable(Type.String(), { description: "The first line of the commit's message." }),
-  restores: nullable(count(), { description: 'For an undo: the revision that it brings back.' }),
+  restores: nullable(unsignedInt(), {
+    description: 'For an undo: the revision that it brings back.',
+  }),
 };
 
 const unitChange = Type.Object(
   {
     unit: Type.String(),
-    action: words(['create', 'update', 'destroy', 'leave', 'keep'], {
+    action: stringEnum(['create', 'update', 'destroy', 'leave', 'keep'], {
       description:
         '`leave`: the directory does not have it, and it stays without `prune`. `keep`: it was changed by hand, and stays so without `reset`.',
     }),
-    from: nullable(words(desiredStates), { description: 'Its desired state. null: it is absent.' }),
-    to: nullable(words(desiredStates), { description: 'The same after the rollout.' }),
+    from: nullable(stringEnum(desiredStates), {
+      description: 'Its desired state. null: it is absent.',
+    }),
+    to: nullable(stringEnum(desiredStates), { description: 'The same after the rollout.' }),
     isAdopted: Type.Boolean({ description: 'It is taken over from others.' }),
     isRestarted: Type.Boolean(),
     isGlobal: Type.Boolean(),
-    atOnce: nullable(count(), {
+    atOnce: nullable(unsignedInt(), {
       description:
         'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
     }),
     way: Type.Optional(
       Type.Object(
-        { order: words(restartOrders), reason: Type.String() },
+        { order: stringEnum(restartOrders), reason: Type.String() },
         {
           description: 'For the restart of the only instance of a unit with a check: how, and why.',
         },
@@ -139,12 +145,12 @@ const unitChange = Type.Object(
   { title: 'UnitChange' },
 );
 
-export const projectPlanAnswer = Type.Object(
+export const projectPlanResponse = Type.Object(
   {
     revision,
     project: projectName,
     id: Type.String({ description: 'The same as long as the same would be done to each unit.' }),
-    base: count({ description: 'The present revision of the project. 0: it is new.' }),
+    base: unsignedInt({ description: 'The present revision of the project. 0: it is new.' }),
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
     isHeld: Type.Optional(
@@ -174,7 +180,7 @@ export const projectPlanAnswer = Type.Object(
   { title: 'ProjectPlan' },
 );
 
-export const appliedAnswer = Type.Object(
+export const projectAppliedResponse = Type.Object(
   {
     revision,
     project: projectName,
@@ -190,14 +196,14 @@ const rollout = {
     nullable(Type.String(), { description: 'Identifies the units that a sync brought last.' }),
   ),
   ...source,
-  state: words(['rolling', 'stuck', 'done'], {
+  state: stringEnum(['rolling', 'stuck', 'done'], {
     description: '`stuck`: something is left to do, and nothing is under way.',
   }),
   why: nullable(Type.String(), { description: 'What it waits for, as one phrase.' }),
   stuckAt: Type.Optional(
     Type.Object(
       {
-        code: words(['failed', 'blocked', 'waiting', 'leader-too-old']),
+        code: stringEnum(['failed', 'blocked', 'waiting', 'leader-too-old']),
         unit: nullable(Type.String(), { description: 'The unit whose `state` the code is.' }),
       },
       { description: 'Only if it is stuck: `why` for programs.' },
@@ -208,7 +214,7 @@ const rollout = {
   }),
 };
 
-export const projectsAnswer = Type.Object(
+export const projectsResponse = Type.Object(
   { revision, projects: Type.Array(Type.Object(rollout)), silentSince },
   { title: 'Projects' },
 );
@@ -231,7 +237,7 @@ const failure = Type.Object(
     rollback: Type.Optional(
       Type.Object(
         {
-          state: words(['changing', 'done', 'failed']),
+          state: stringEnum(['changing', 'done', 'failed']),
           reason: nullable(reason),
         },
         { description: 'How the unit fares with its last good file. Absent: it has not got it.' },
@@ -241,16 +247,18 @@ const failure = Type.Object(
   { description: 'Only if the state is `failed`.' },
 );
 
-export const rolloutAnswer = Type.Object(
+export const rolloutResponse = Type.Object(
   {
     revision,
     ...rollout,
-    completed: Type.Array(count(), { description: 'The stored revisions that were completed.' }),
+    completed: Type.Array(unsignedInt(), {
+      description: 'The stored revisions that were completed.',
+    }),
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        to: nullable(words(desiredStates), { description: 'null: it is destroyed.' }),
-        state: words(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
+        to: nullable(stringEnum(desiredStates), { description: 'null: it is destroyed.' }),
+        state: stringEnum(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
           description:
             "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it is somebody else's, or it has to run and does not.",
         }),
@@ -270,18 +278,18 @@ export const rolloutAnswer = Type.Object(
   { title: 'Rollout' },
 );
 
-export const revisionsAnswer = Type.Object(
+export const revisionsResponse = Type.Object(
   {
     revision,
     project: projectName,
     revisions: Type.Array(
       Type.Object({
         ...source,
-        state: words(['rolling', 'stuck', 'done', 'superseded'], {
+        state: stringEnum(['rolling', 'stuck', 'done', 'superseded'], {
           description: '`superseded`: another revision came before it was completed.',
         }),
-        units: count({ description: 'How many units it has.' }),
-        changed: count({ description: 'How many units it creates, changes or destroys.' }),
+        units: unsignedInt({ description: 'How many units it has.' }),
+        changed: unsignedInt({ description: 'How many units it creates, changes or destroys.' }),
       }),
       { description: 'The last 10 and the last completed one, oldest first.' },
     ),

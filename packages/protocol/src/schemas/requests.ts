@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
 import { checkUnitName, desiredStates } from '@muster/core';
-import { policyAnswer } from './cluster-answers.ts';
+import { policyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
-import { count, nullable, request, requestList, words } from './schema.ts';
+import { unsignedInt, nullable, strictObject, requestList, stringEnum } from './schema.ts';
 
 /** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
 
@@ -36,13 +36,13 @@ const unitFields = {
     }),
   ),
   desiredState: Type.Optional(
-    words(desiredStates, {
+    stringEnum(desiredStates, {
       description:
         '`inactive`: the unit is only stored. `loaded`: a machine has its unit file. `launched`: a machine runs it. Without it a new unit is `inactive`, and others stay as they are.',
     }),
   ),
   restart: Type.Optional(
-    Type.Union([Type.Boolean(), request({ machines: machineIds })], {
+    Type.Union([Type.Boolean(), strictObject({ machines: machineIds })], {
       description:
         '`true` restarts the unit on all its machines, and launches it if it was not launched. `machines` restarts a launched unit on these machines only.',
       fault: (value: unknown) =>
@@ -75,7 +75,7 @@ const unitFields = {
   ),
 };
 
-export const unitRequest = request(
+export const unitRequest = strictObject(
   { name: unitName, ...unitFields },
   {
     title: 'UnitRequest',
@@ -83,7 +83,7 @@ export const unitRequest = request(
   },
 );
 
-export const namedUnitRequest = request(
+export const namedUnitRequest = strictObject(
   {
     // Any value is accepted here, because `readUnitRequest` compares it with the name in the path.
     name: Type.Optional(
@@ -100,12 +100,12 @@ export const bringsFiles = Type.Optional(
   Type.Boolean({ description: 'Has no effect. A musterd that does not know files refuses it.' }),
 );
 
-export const unitsRequest = request(
+export const unitsRequest = strictObject(
   { units: requestList(unitRequest), bringsFiles },
   { title: 'UnitsRequest' },
 );
 
-export const planRequest = request(
+export const planRequest = strictObject(
   {
     units: requestList(unitRequest),
     destroy: Type.Optional(
@@ -115,15 +115,15 @@ export const planRequest = request(
   { title: 'PlanRequest' },
 );
 
-export const destroyRequest = request(
+export const destroyRequest = strictObject(
   { names: requestList(unitName) },
   { title: 'DestroyRequest' },
 );
 
-export const waitRequest = request(
+export const waitRequest = strictObject(
   {
     units: requestList(unitName),
-    until: words(['launched', 'loaded', 'inactive', 'absent'], {
+    until: stringEnum(['launched', 'loaded', 'inactive', 'absent'], {
       description: '`absent`: the unit is destroyed, and has ended on its machines.',
     }),
     machines: Type.Optional(
@@ -134,7 +134,7 @@ export const waitRequest = request(
     afterRevision: Type.Optional(
       // null is accepted as well, for old clients.
       Type.Unsafe<number>(
-        nullable(count(), {
+        nullable(unsignedInt(), {
           description: 'A revision that a write returned. Older states do not count.',
         }),
       ),
@@ -145,7 +145,7 @@ export const waitRequest = request(
           'true: the rolling changes of the units have to be complete. false: in a failed change, a copy with its last good file is enough.',
       }),
     ),
-    timeoutMs: Type.Optional(nullable(count(), { description: 'Absent or null: no limit.' })),
+    timeoutMs: Type.Optional(nullable(unsignedInt(), { description: 'Absent or null: no limit.' })),
   },
   { title: 'WaitRequest' },
 );
@@ -165,7 +165,7 @@ export const metadataPatch = Type.Record(
   },
 );
 
-export const cordonRequest = request(
+export const cordonRequest = strictObject(
   {
     reason: Type.Optional(
       Type.String({
@@ -178,7 +178,7 @@ export const cordonRequest = request(
   { title: 'CordonRequest' },
 );
 
-export const drainRequest = request(
+export const drainRequest = strictObject(
   {
     force: Type.Optional(
       Type.Boolean({
@@ -189,7 +189,7 @@ export const drainRequest = request(
   { title: 'DrainRequest' },
 );
 
-export const moveRequest = request(
+export const moveRequest = strictObject(
   {
     machine: machineId,
     leaveData: Type.Optional(
@@ -199,10 +199,10 @@ export const moveRequest = request(
   { title: 'MoveRequest' },
 );
 
-export const policyPatch = request(
+export const policyPatch = strictObject(
   {
-    placement: Type.Optional(policyAnswer.properties.placement),
-    rebalance: Type.Optional(policyAnswer.properties.rebalance),
+    placement: Type.Optional(policyResponse.properties.placement),
+    rebalance: Type.Optional(policyResponse.properties.rebalance),
   },
   {
     title: 'PolicyPatch',
@@ -211,18 +211,22 @@ export const policyPatch = request(
   },
 );
 
-export const rebalanceRequest = request(
+export const rebalanceRequest = strictObject(
   {
     limit: Type.Optional(
-      nullable(count({ minimum: 1 }), {
+      nullable(unsignedInt({ minimum: 1 }), {
         description: 'The largest number of moves. Absent or null: no limit.',
       }),
     ),
     atOnce: Type.Optional(
-      count({ minimum: 1, default: 1, description: 'How many moves may be under way at once.' }),
+      unsignedInt({
+        minimum: 1,
+        default: 1,
+        description: 'How many moves may be under way at once.',
+      }),
     ),
   },
   { title: 'RebalanceRequest' },
 );
 
-export const machinesRequest = request({ machines: machineIds }, { title: 'MachinesRequest' });
+export const machinesRequest = strictObject({ machines: machineIds }, { title: 'MachinesRequest' });

@@ -1,8 +1,8 @@
 import * as Type from '@sinclair/typebox';
 import { acceptanceOutcomes, holdStates } from '@muster/core/recovery';
-import { machine, revision, silentSince } from './common-answers.ts';
+import { machine, revision, silentSince } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
-import { nullable, request, words } from './schema.ts';
+import { nullable, strictObject, stringEnum } from './schema.ts';
 
 const mark = (description: string) => Type.Optional(Type.Literal(true, { description }));
 const names = (description: string) => Type.Array(Type.String(), { description });
@@ -12,13 +12,13 @@ const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in h
 const copy = Type.Object({
   unit: Type.String(),
   machine: nullable(machine, { description: 'null: the leader has yet to choose one.' }),
-  outcome: words(acceptanceOutcomes, {
+  outcome: stringEnum(acceptanceOutcomes, {
     description:
       '`kept-…`: the copy is left alone, because the cluster lacks the unit, has another text, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the hold.',
   }),
   kept: Type.Optional(
     Type.Object(
-      { hash, desiredState: words(['loaded', 'launched']) },
+      { hash, desiredState: stringEnum(['loaded', 'launched']) },
       { description: 'What the machine keeps. Absent: it keeps no copy.' },
     ),
   ),
@@ -28,7 +28,7 @@ const copy = Type.Object({
   mayHaveOldData: mark('A sticky unit. If it has moved since the backup, it starts with old data.'),
 });
 
-export const restoreAnswer = Type.Object(
+export const restoreResponse = Type.Object(
   {
     revision,
     restore: nullable(
@@ -36,7 +36,7 @@ export const restoreAnswer = Type.Object(
         id: Type.String(),
         savedAt: time,
         at: time,
-        hold: words(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
+        hold: stringEnum(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
       }),
       { description: 'null: muster has never restored this cluster.' },
     ),
@@ -58,7 +58,7 @@ export const restoreAnswer = Type.Object(
 );
 
 /** The preview that the operator has confirmed. The request is refused if more would happen now. */
-export const acceptRequest = request(
+export const acceptRestoreRequest = strictObject(
   {
     restore: Type.String({ description: 'The id of the restore.' }),
     missing: Type.Array(machineId, { description: 'The machines that may count as lost.' }),
@@ -67,14 +67,14 @@ export const acceptRequest = request(
   { title: 'AcceptRequest' },
 );
 
-export const acceptedAnswer = Type.Object({ revision }, { title: 'Accepted' });
+export const restoreAcceptedResponse = Type.Object({ revision }, { title: 'Accepted' });
 
-export const releaseRequest = request(
-  { copies: Type.Array(request({ unit: unitName, machine: machineId })) },
+export const releaseKeptCopiesRequest = strictObject(
+  { copies: Type.Array(strictObject({ unit: unitName, machine: machineId })) },
   { title: 'ReleaseRequest' },
 );
 
-export const releasedAnswer = Type.Object(
+export const keptCopiesReleasedResponse = Type.Object(
   {
     copies: Type.Array(Type.Object({ unit: Type.String(), machine }), {
       description: 'Those of the request that were kept.',
@@ -83,7 +83,7 @@ export const releasedAnswer = Type.Object(
   { title: 'Released' },
 );
 
-export const keptFilesAnswer = Type.Object(
+export const keptFilesResponse = Type.Object(
   { files: Type.Array(Type.Object({ unit: Type.String(), hash, text: Type.String() })) },
   { title: 'KeptFiles', description: 'Also has units that the machine no longer keeps.' },
 );

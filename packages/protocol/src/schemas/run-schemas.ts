@@ -1,49 +1,55 @@
 import * as Type from '@sinclair/typebox';
 import { machineId, unitName } from './requests.ts';
-import { count, request, requestList, words } from './schema.ts';
+import { unsignedInt, strictObject, requestList, stringEnum } from './schema.ts';
 
 export const runQuery = Type.Object({ machine: Type.Optional(machineId) });
 
 export const localRunsQuery = Type.Object({ unit: unitName });
 
-export const windowSize = request({
-  rows: count({ maximum: 65_535 }),
-  columns: count({ maximum: 65_535 }),
+export const windowSize = strictObject({
+  rows: unsignedInt({ maximum: 65_535 }),
+  columns: unsignedInt({ maximum: 65_535 }),
 });
 
 /** The request that starts a `musterctl run`. It is sent in the frame `open`. */
-export const runRequest = request({
+export const runRequest = strictObject({
   id: Type.String({ pattern: '^[0-9a-f]{8,32}$', fault: () => 'must be 8 to 32 digits of 0-9a-f' }),
   bootId: Type.String({ maxLength: 128 }),
   unit: unitName,
   work: Type.Union(
     [
-      request({ type: words(['command']), words: requestList(Type.String(), { minItems: 1 }) }),
-      request({ type: words(['own-command']) }),
-      request({ type: words(['job']) }),
+      strictObject({
+        type: stringEnum(['command']),
+        words: requestList(Type.String(), { minItems: 1 }),
+      }),
+      strictObject({ type: stringEnum(['own-command']) }),
+      strictObject({ type: stringEnum(['job']) }),
     ],
     { fault: () => 'must have the type "job", "own-command", or "command" with words' },
   ),
   terminal: Type.Optional(
-    request({ ...windowSize.properties, term: Type.Optional(Type.String({ maxLength: 128 })) }),
+    strictObject({
+      ...windowSize.properties,
+      term: Type.Optional(Type.String({ maxLength: 128 })),
+    }),
   ),
   nohup: Type.Optional(Type.Boolean()),
-  timeoutMs: Type.Optional(count({ minimum: 1 })),
+  timeoutMs: Type.Optional(unsignedInt({ minimum: 1 })),
   attachOnly: Type.Optional(Type.Boolean()),
 });
 
-export const runPlaceAnswer = Type.Object({
+export const runTargetResponse = Type.Object({
   unit: Type.String({ description: 'The unit that the name stands for.' }),
   machine: Type.String(),
   hostname: Type.String(),
   bootId: Type.String(),
 });
 
-export const localRunsStoppedAnswer = Type.Object({ units: Type.Array(Type.String()) });
+export const localRunsStoppedResponse = Type.Object({ units: Type.Array(Type.String()) });
 
 const onMachine = { machine: Type.String(), hostname: Type.String() };
 
-export const runsStoppedAnswer = Type.Object({
+export const runsStoppedResponse = Type.Object({
   stopped: Type.Array(Type.Object({ ...onMachine, unit: Type.String() })),
   failed: Type.Array(Type.Object({ ...onMachine, reason: Type.String() }), {
     description: 'These machines may still have runs.',

@@ -7,7 +7,7 @@ import { maxUnitsAtOnce } from '@muster/core';
  */
 
 /** The TypeScript type of a schema, with read-only fields. */
-export type Body<S extends Type.TSchema> = ReadonlyDeep<Type.Static<S>>;
+export type BodyOf<S extends Type.TSchema> = ReadonlyDeep<Type.Static<S>>;
 
 type ReadonlyDeep<T> = T extends readonly (infer Item)[]
   ? readonly ReadonlyDeep<Item>[]
@@ -20,7 +20,7 @@ type ReadonlyDeep<T> = T extends readonly (infer Item)[]
  * `machines` `must name at least one machine`. They do not appear in the OpenAPI document, because
  * JSON drops functions.
  */
-export interface Faults {
+export interface ValidationMessages {
   /** What is wrong with a value of the wrong type or form. */
   readonly fault?: (value: unknown) => string;
   /** The message for a violation of `minItems` or `minProperties`. */
@@ -37,7 +37,7 @@ Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, v
 );
 
 /** Creates the schema of a string enum. */
-export function words<const Word extends string>(
+export function stringEnum<const Word extends string>(
   values: readonly Word[],
   options: Type.SchemaOptions = {},
 ): Type.TUnsafe<Word> {
@@ -50,28 +50,28 @@ export function words<const Word extends string>(
 }
 
 /** Creates the schema of a non-negative safe integer. */
-export function count(options: Type.IntegerOptions = {}): Type.TInteger {
+export function unsignedInt(options: Type.IntegerOptions = {}): Type.TInteger {
   return Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, ...options });
 }
 
 export function nullable<S extends Type.TSchema>(
   schema: S,
-  options: Type.SchemaOptions & Faults = {},
+  options: Type.SchemaOptions & ValidationMessages = {},
 ): Type.TUnion<[S, Type.TNull]> {
   return Type.Union([schema, Type.Null()], options);
 }
 
 /** The body of a request, or a part of it. Unknown keys are refused, because they are mistakes. */
-export function request<Fields extends Type.TProperties>(
+export function strictObject<Fields extends Type.TProperties>(
   fields: Fields,
-  options: Type.ObjectOptions & Faults = {},
+  options: Type.ObjectOptions & ValidationMessages = {},
 ): Type.TObject<Fields> {
   return Type.Object(fields, { ...options, additionalProperties: false });
 }
 
 export function requestList<S extends Type.TSchema>(
   items: S,
-  options: Type.ArrayOptions & Faults = {},
+  options: Type.ArrayOptions & ValidationMessages = {},
 ): Type.TArray<S> {
   return Type.Array(items, { ...options, maxItems });
 }

@@ -1,8 +1,8 @@
 import * as Type from '@sinclair/typebox';
 import { noticeOutcomes } from '@muster/core/recovery';
-import { count, nullable, request, words } from './schema.ts';
+import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
 
-export const signedNotice = request(
+export const signedNotice = strictObject(
   {
     text: Type.String({ maxLength: 4096, description: 'The notice as JSON.' }),
     signature: Type.String({ maxLength: 256, description: "By the API's CA, in base64." }),
@@ -10,20 +10,23 @@ export const signedNotice = request(
   { title: 'Notice' },
 );
 
-export const storeAnswer = Type.Object({
+export const storeReportResponse = Type.Object({
   cluster: nullable(Type.String()),
-  restore: nullable(Type.Object({ id: Type.String(), firstRevision: count() }), {
+  restore: nullable(Type.Object({ id: Type.String(), firstRevision: unsignedInt() }), {
     description: 'The restore that has made the store which the machine trusts.',
   }),
   notice: nullable(signedNotice),
-  revision: count({ description: 'The highest one that the machine has acted on.' }),
+  revision: unsignedInt({ description: 'The highest one that the machine has acted on.' }),
   isStoreWorking: Type.Boolean(),
   servers: Type.Array(Type.String(), { description: 'The IP addresses that it uses.' }),
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() })),
   health: nullable(Type.Object({}, { additionalProperties: true })),
-  data: nullable(Type.Object({ revision: count(), raftTerm: count(), raftIndex: count() }), {
-    description: 'How new the data of its member of etcd is.',
-  }),
+  data: nullable(
+    Type.Object({ revision: unsignedInt(), raftTerm: unsignedInt(), raftIndex: unsignedInt() }),
+    {
+      description: 'How new the data of its member of etcd is.',
+    },
+  ),
 });
 
-export const noticeAnswer = Type.Object({ outcome: words(noticeOutcomes) });
+export const noticeResponse = Type.Object({ outcome: stringEnum(noticeOutcomes) });

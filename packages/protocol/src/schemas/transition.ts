@@ -1,5 +1,5 @@
 /** A record before and after a change. Either side is null if the record does not exist then. */
-export interface Transition<T> {
+export interface RecordTransition<T> {
   /** Names of the fields in which `from` and `to` differ; empty when one of them is null. */
   readonly changed: readonly (keyof T & string)[];
   readonly from: T | null;
@@ -7,10 +7,10 @@ export interface Transition<T> {
 }
 
 /** @param pick - selects the fields of the record that events report */
-export function transition<R, T extends object>(
+export function recordTransition<R, T extends object>(
   { before, after }: { readonly before: R | null; readonly after: R | null },
   pick: (record: R) => T,
-): Transition<T> {
+): RecordTransition<T> {
   const from = before === null ? null : pick(before);
   const to = after === null ? null : pick(after);
   return { changed: from === null || to === null ? [] : differences(from, to), from, to };
@@ -25,7 +25,7 @@ function differences<T extends object>(from: T, to: T): (keyof T & string)[] {
 }
 
 /** Shortens a machine id to the 8 digits that messages show. */
-export function shortId(machine: string): string {
+export function shortMachineId(machine: string): string {
   return machine.slice(0, 8);
 }
 

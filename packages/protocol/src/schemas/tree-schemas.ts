@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
-import { machine, revision, silentSince } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
-import type { Body } from './schema.ts';
+import { machine, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import type { BodyOf } from './schema.ts';
 
 /** The digest that identifies a tree of `Files=`. */
 
@@ -13,8 +13,8 @@ export const treeDigest = Type.String({
 
 const treeFields = {
   digest: Type.String(),
-  bytes: count({ description: 'The sum of the sizes of its files.' }),
-  files: count(),
+  bytes: unsignedInt({ description: 'The sum of the sizes of its files.' }),
+  files: unsignedInt(),
   isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
   needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
   downloads: Type.Array(Type.String(), {
@@ -22,7 +22,7 @@ const treeFields = {
   }),
 };
 
-export const treesAnswer = Type.Object(
+export const treesResponse = Type.Object(
   {
     revision,
     keepers: Type.Array(
@@ -33,7 +33,7 @@ export const treesAnswer = Type.Object(
       Type.Object({
         ...treeFields,
         keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
-        machines: count({ description: 'How many machines have it, keepers included.' }),
+        machines: unsignedInt({ description: 'How many machines have it, keepers included.' }),
         usedBy: Type.Array(
           Type.Object({
             unit: Type.String({ description: 'A template stands for its instances.' }),
@@ -49,7 +49,7 @@ export const treesAnswer = Type.Object(
   { title: 'Trees' },
 );
 
-export const treeAnswer = Type.Object(
+export const treeResponse = Type.Object(
   {
     revision,
     ...treeFields,
@@ -66,18 +66,18 @@ export const treeAnswer = Type.Object(
   { title: 'Tree' },
 );
 
-export const treeStoredAnswer = Type.Object(
+export const treeStoredResponse = Type.Object(
   {
     revision,
     digest: Type.String(),
-    machines: count({ description: 'How many machines have it by now.' }),
+    machines: unsignedInt({ description: 'How many machines have it by now.' }),
     warnings: Type.Array(Type.String()),
   },
   { title: 'TreeStored' },
 );
 
 const local = Type.Optional(
-  words(['true', 'false'], {
+  stringEnum(['true', 'false'], {
     description: 'true: the request is not passed on to another machine.',
   }),
 );
@@ -107,6 +107,6 @@ export const uploadBytes = binary(
   'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
 );
 
-export type TreesBody = Body<typeof treesAnswer>;
-export type TreeBody = Body<typeof treeAnswer>;
-export type TreeStoredBody = Body<typeof treeStoredAnswer>;
+export type TreesBody = BodyOf<typeof treesResponse>;
+export type TreeBody = BodyOf<typeof treeResponse>;
+export type TreeStoredBody = BodyOf<typeof treeStoredResponse>;

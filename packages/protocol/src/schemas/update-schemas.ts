@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { count, nullable, request, words } from './schema.ts';
-import type { Body } from './schema.ts';
+import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import type { BodyOf } from './schema.ts';
 
 /** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
 
@@ -10,13 +10,17 @@ const keyRules = {
   fault: () => 'must be 1 to 128 letters, digits, dots, dashes and underscores',
 };
 
-export const groupName = Type.String({
+export const updateGroupName = Type.String({
   description: 'The value of the metadata `update-group`, or `default` for machines without it.',
   ...keyRules,
 });
 
 const settings = {
-  slots: count({ minimum: 1, maximum: 1000, description: 'How many machines may be out at once.' }),
+  slots: unsignedInt({
+    minimum: 1,
+    maximum: 1000,
+    description: 'How many machines may be out at once.',
+  }),
   zone: nullable(Type.String(keyRules), {
     description: 'A key of metadata. Machines that are out together have the same value.',
   }),
@@ -26,10 +30,10 @@ const settings = {
       description: 'Such as `Sat 02:00/4h Europe/Berlin`. null: at any time.',
     },
   ),
-  settleMs: count({ description: 'How long a machine has to be well after its reboot.' }),
+  settleMs: unsignedInt({ description: 'How long a machine has to be well after its reboot.' }),
 };
 
-export const groupPatch = request(
+export const updateGroupPatch = strictObject(
   {
     ...Type.Partial(Type.Object(settings)).properties,
     isPaused: Type.Optional(Type.Boolean({ description: 'Alone, it does not create the group.' })),
@@ -39,7 +43,7 @@ export const groupPatch = request(
 
 const group = Type.Object(
   {
-    name: groupName,
+    name: updateGroupName,
     ...settings,
     isOpen: Type.Boolean({ description: 'Whether the window is open now.' }),
     windowState: Type.String({ description: 'Such as `open until Sat 06:00 (Europe/Berlin)`.' }),
@@ -49,12 +53,12 @@ const group = Type.Object(
   { title: 'UpdateGroup' },
 );
 
-export const groupAnswer = Type.Object(
+export const updateGroupResponse = Type.Object(
   { revision, group: nullable(group, { description: 'null: its updates are off.' }) },
   { title: 'UpdateGroupWritten' },
 );
 
-export const updatesAnswer = Type.Object(
+export const updatesResponse = Type.Object(
   {
     revision,
     groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
@@ -66,8 +70,8 @@ export const updatesAnswer = Type.Object(
         }),
         bootId: nullable(Type.String(), { description: 'null: it is absent.' }),
         group: Type.String(),
-        task: nullable(words(['drain', 'reboot'])),
-        state: words(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
+        task: nullable(stringEnum(['drain', 'reboot'])),
+        state: stringEnum(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
           description:
             '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
         }),
@@ -79,8 +83,8 @@ export const updatesAnswer = Type.Object(
         nextVersion: nullable(Type.String(), {
           description: 'What a reboot brings, if it is known.',
         }),
-        moved: count({ description: 'While it is drained: how many units have left it.' }),
-        of: count({ description: 'How many units have left it, or can still go.' }),
+        moved: unsignedInt({ description: 'While it is drained: how many units have left it.' }),
+        of: unsignedInt({ description: 'How many units have left it, or can still go.' }),
         why: nullable(reason, { description: 'What it waits for.' }),
         problem: nullable(reason, {
           description: 'Stops the group until the machine has passed its check.',
@@ -108,17 +112,19 @@ export const updatesAnswer = Type.Object(
   { title: 'Updates' },
 );
 
-export const rebootBegunAnswer = Type.Object(
+export const rebootBegunResponse = Type.Object(
   {
     revision,
     machine,
     bootId: Type.String({ description: 'The boot that is to end.' }),
-    result: words(['begun', 'joined'], { description: '`joined`: it was to be rebooted already.' }),
+    result: stringEnum(['begun', 'joined'], {
+      description: '`joined`: it was to be rebooted already.',
+    }),
   },
   { title: 'RebootBegun' },
 );
 
-export type GroupPatch = Body<typeof groupPatch>;
-export type GroupWrittenBody = Body<typeof groupAnswer>;
-export type UpdatesBody = Body<typeof updatesAnswer>;
-export type RebootBegunBody = Body<typeof rebootBegunAnswer>;
+export type GroupPatch = BodyOf<typeof updateGroupPatch>;
+export type UpdateGroupWrittenBody = BodyOf<typeof updateGroupResponse>;
+export type UpdatesBody = BodyOf<typeof updatesResponse>;
+export type RebootBegunBody = BodyOf<typeof rebootBegunResponse>;

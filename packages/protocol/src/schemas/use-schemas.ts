@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { nullable, words } from './schema.ts';
+import { nullable, stringEnum } from './schema.ts';
 
 const figure = (description: string) => nullable(Type.Number({ minimum: 0 }), { description });
 
@@ -17,18 +17,20 @@ const unitCounters = Type.Object(
   { title: 'UnitCounters', description: 'What is not measured is null.' },
 );
 
-export const countersAnswer = Type.Object({
+export const usageCountersResponse = Type.Object({
   at: Type.Number({ description: 'When the machine has measured, in ms on its boot clock.' }),
   units: Type.Array(unitCounters),
 });
 
-export const useAnswer = Type.Object(
+export const usageResponse = Type.Object(
   {
-    machines: Type.Array(Type.Object({ machine: Type.String(), ...countersAnswer.properties })),
+    machines: Type.Array(
+      Type.Object({ machine: Type.String(), ...usageCountersResponse.properties }),
+    ),
     missing: Type.Array(
       Type.Object({
         machine: Type.String(),
-        code: words(['absent', 'silent', 'too-old', 'failed', 'not-asked']),
+        code: stringEnum(['absent', 'silent', 'too-old', 'failed', 'not-asked']),
         why: Type.String({ description: "A phrase that follows the machine's name." }),
       }),
       { description: 'The machines that have some of the units, and gave no counters.' },
@@ -37,7 +39,7 @@ export const useAnswer = Type.Object(
   { title: 'Use' },
 );
 
-export const useQuery = Type.Object({
+export const usageQuery = Type.Object({
   unit: Type.Optional(
     Type.String({
       description: 'Full names or patterns of units, separated by commas.',

@@ -1,17 +1,17 @@
 import * as Type from '@sinclair/typebox';
 import { accessRoles, causeCodes, desiredStates, packings, rebalanceEnds } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { absentMachine, brakeAnswer } from './machine-answers.ts';
-import { move, plannedMove } from './move-answers.ts';
-import { count, nullable, words } from './schema.ts';
-import { votes } from './server-answers.ts';
+import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { absentMachine, brakeResponse } from './machine-responses.ts';
+import { move, plannedMove } from './move-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { votes } from './server-responses.ts';
 
-export const versionAnswer = Type.Object(
+export const versionResponse = Type.Object(
   {
     version: Type.String(),
     machine,
     hostname: Type.String(),
-    role: Type.Optional(words(accessRoles, { description: 'The role of the caller.' })),
+    role: Type.Optional(stringEnum(accessRoles, { description: 'The role of the caller.' })),
     project: Type.Optional(Type.String({ description: 'The project of a deployer.' })),
     standing: Type.Optional(
       Type.String({ description: 'The state of this musterd in one line for people.' }),
@@ -20,13 +20,13 @@ export const versionAnswer = Type.Object(
   { title: 'Version' },
 );
 
-export const policyAnswer = Type.Object(
+export const policyResponse = Type.Object(
   {
-    placement: words(packings, {
+    placement: stringEnum(packings, {
       description:
         'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
     }),
-    rebalance: words(['manual', 'auto'], {
+    rebalance: stringEnum(['manual', 'auto'], {
       description: '`auto`: a rebalance starts when a machine has joined.',
     }),
     origin: nullable(origin, { description: 'null: these are the defaults.' }),
@@ -34,16 +34,16 @@ export const policyAnswer = Type.Object(
   { title: 'Policy' },
 );
 
-export const rebalanceAnswer = Type.Object(
+export const rebalanceResponse = Type.Object(
   {
     origin,
-    limit: nullable(count(), { description: 'The largest number of moves. null: no limit.' }),
-    atOnce: count({ description: 'How many moves may be under way at once.' }),
-    moved: count({ description: 'How many moves are complete.' }),
+    limit: nullable(unsignedInt(), { description: 'The largest number of moves. null: no limit.' }),
+    atOnce: unsignedInt({ description: 'How many moves may be under way at once.' }),
+    moved: unsignedInt({ description: 'How many moves are complete.' }),
     moves: Type.Array(move, { description: 'The moves that are under way.' }),
     end: nullable(
       Type.Object({
-        type: words(rebalanceEnds, {
+        type: stringEnum(rebalanceEnds, {
           description: '`failed`: a unit failed or ended on its new machine.',
         }),
         reason,
@@ -54,28 +54,30 @@ export const rebalanceAnswer = Type.Object(
   { title: 'Rebalance' },
 );
 
-const rebalance = nullable(rebalanceAnswer, {
+const rebalance = nullable(rebalanceResponse, {
   description: 'null: none is under way, and none has failed.',
 });
 
-export const rebalanceStatusAnswer = Type.Object(
+export const rebalanceStatusResponse = Type.Object(
   { revision, rebalance, silentSince },
   { title: 'RebalanceStatus' },
 );
 
-export const rebalanceBegunAnswer = Type.Object(
+export const rebalanceBegunResponse = Type.Object(
   {
     revision,
-    result: words(['begun', 'nothing'], { description: '`nothing`: there is nothing to move.' }),
+    result: stringEnum(['begun', 'nothing'], {
+      description: '`nothing`: there is nothing to move.',
+    }),
     rebalance,
   },
   { title: 'RebalanceBegun' },
 );
 
-export const rebalanceStoppedAnswer = Type.Object(
+export const rebalanceStoppedResponse = Type.Object(
   {
     revision,
-    result: words(['ending', 'cleared', 'none'], {
+    result: stringEnum(['ending', 'cleared', 'none'], {
       description:
         '`ending`: the moves under way are completed. `cleared`: a failed one is removed.',
     }),
@@ -83,7 +85,7 @@ export const rebalanceStoppedAnswer = Type.Object(
   { title: 'RebalanceStopped' },
 );
 
-export const rebalancePlanAnswer = Type.Object(
+export const rebalancePlanResponse = Type.Object(
   {
     revision,
     obstacle: nullable(Type.String(), { description: 'Why no move can begin now. null: one can.' }),
@@ -95,7 +97,7 @@ export const rebalancePlanAnswer = Type.Object(
   { title: 'RebalancePlan' },
 );
 
-export const clusterAnswer = Type.Object(
+export const clusterResponse = Type.Object(
   {
     id: Type.String({ description: 'Random, given when the cluster was created.' }),
     revision,
@@ -108,25 +110,27 @@ export const clusterAnswer = Type.Object(
       { description: 'The machine whose musterd places units. null: there is none.' },
     ),
     counts: Type.Object({
-      machines: count(),
-      away: count({ description: 'Machines whose musterd was stopped on purpose.' }),
-      closed: Type.Optional(count({ description: 'Machines that are cordoned or drained.' })),
+      machines: unsignedInt(),
+      away: unsignedInt({ description: 'Machines whose musterd was stopped on purpose.' }),
+      closed: Type.Optional(unsignedInt({ description: 'Machines that are cordoned or drained.' })),
       units: Type.Object(
-        { inactive: count(), loaded: count(), launched: count() },
+        { inactive: unsignedInt(), loaded: unsignedInt(), launched: unsignedInt() },
         { description: `By desired state: ${desiredStates.join(', ')}.` },
       ),
-      assignments: count(),
-      states: count(),
-      failed: count({ description: 'Units that have failed on at least one machine.' }),
-      flapping: count({ description: 'Units that restart again and again on some machine.' }),
+      assignments: unsignedInt(),
+      states: unsignedInt(),
+      failed: unsignedInt({ description: 'Units that have failed on at least one machine.' }),
+      flapping: unsignedInt({ description: 'Units that restart again and again on some machine.' }),
       unhealthy: Type.Optional(
-        count({ description: 'Units that fail their check on some machine. Absent: none.' }),
+        unsignedInt({ description: 'Units that fail their check on some machine. Absent: none.' }),
       ),
-      routes: Type.Optional(count({ description: 'The rows of `/v1/routes`. Absent: none.' })),
+      routes: Type.Optional(
+        unsignedInt({ description: 'The rows of `/v1/routes`. Absent: none.' }),
+      ),
     }),
-    policy: policyAnswer,
+    policy: policyResponse,
     rebalance,
-    brake: brakeAnswer,
+    brake: brakeResponse,
     absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
     corrupt: Type.Array(Type.Object({ key: Type.String(), problem: Type.String() }), {
       description: 'Records of the store that cannot be parsed, by key.',
@@ -138,8 +142,8 @@ export const clusterAnswer = Type.Object(
       Type.Array(
         Type.Object({
           group: Type.String({ description: 'A template, or a unit that is no instance.' }),
-          waiting: count({ description: 'How many copies wait for their turn.' }),
-          of: count({ description: 'How many copies are changed in turns.' }),
+          waiting: unsignedInt({ description: 'How many copies wait for their turn.' }),
+          of: unsignedInt({ description: 'How many copies are changed in turns.' }),
           why: nullable(reason, { description: 'What the first of them waits for.' }),
         }),
         { description: 'Rolling changes in which copies wait, if there are any. Sorted.' },
@@ -168,13 +172,13 @@ export const clusterAnswer = Type.Object(
 
 const cause = Type.Object(
   {
-    code: words(causeCodes, { description: 'Later versions may add codes.' }),
+    code: stringEnum(causeCodes, { description: 'Later versions may add codes.' }),
     key: Type.String({ description: 'Identifies the cause as long as it lasts. Do not parse it.' }),
     title: reason,
     why: Type.String({ description: 'For people. It can have several lines.' }),
     remedy: Type.Optional(Type.String({ description: 'What a person can do about it.' })),
     units: Type.Array(Type.String(), { description: 'The first 20 units that it concerns.' }),
-    unitCount: count({ description: 'How many units it concerns.' }),
+    unitCount: unsignedInt({ description: 'How many units it concerns.' }),
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
     project: Type.Optional(Type.String({ description: 'The project whose rollout it stops.' })),
     since: nullable(Type.Number(), { description: 'In ms since the epoch. null: not known.' }),
@@ -188,10 +192,10 @@ const cause = Type.Object(
   { title: 'Cause', description: 'One thing that is wrong.' },
 );
 
-export const causesAnswer = Type.Object(
+export const causesResponse = Type.Object(
   {
     revision,
-    total: count({ description: 'How many causes there are. 0: all is well.' }),
+    total: unsignedInt({ description: 'How many causes there are. 0: all is well.' }),
     causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
     votes: Type.Optional(votes),
     silentSince,

@@ -1,9 +1,9 @@
 import type { Clock, DesiredState, Revision } from '@muster/core';
-import { showLowering } from './show-lowering.ts';
-import type { Found, Lowering } from './show-lowering.ts';
+import { stateToReportAfterStop } from './restart-workaround.ts';
+import type { ObservedUnit, TrackedStop } from './restart-workaround.ts';
 
 interface LoweredUnit {
-  readonly lowering: Lowering;
+  readonly lowering: TrackedStop;
   /** When the PUT request or the last GET request came, in ms of `Clock.monotonic`. */
   readonly lastUse: number;
 }
@@ -13,10 +13,10 @@ const maxIdleMs = 60_000;
 
 /**
  * Remembers the units that a client has set from `launched` to `loaded` through this server, for
- * the workaround in `showLowering`. Holds at most 1,000 units, and evicts the least recently used
+ * the workaround in `stateToReportAfterStop`. Holds at most 1,000 units, and evicts the least recently used
  * one first, and any unit after a minute without a request.
  */
-export class LoweredUnits {
+export class FleetStopTracker {
   readonly #clock: Pick<Clock, 'monotonic'>;
   /** In order of use, the most recent last. */
   readonly #units = new Map<string, LoweredUnit>();
@@ -39,17 +39,17 @@ export class LoweredUnits {
   }
 
   /** Returns the `currentState` for the response to a GET request, or null to omit the field. */
-  show(name: string, found: Omit<Found, 'now'>): DesiredState | null {
+  show(name: string, found: Omit<ObservedUnit, 'now'>): DesiredState | null {
     const unit = this.#units.get(name);
     if (unit === undefined) return found.currentState;
     this.#units.delete(name);
     if (this.#isTooOld(unit)) return found.currentState;
-    const shown = showLowering(unit.lowering, { ...found, now: this.#clock.monotonic() });
+    const shown = stateToReportAfterStop(unit.lowering, { ...found, now: this.#clock.monotonic() });
     if (shown.lowering !== null) this.#use(name, shown.lowering);
     return shown.currentState;
   }
 
-  #use(name: string, lowering: Lowering): void {
+  #use(name: string, lowering: TrackedStop): void {
     this.#units.delete(name);
     this.#units.set(name, { lowering, lastUse: this.#clock.monotonic() });
   }

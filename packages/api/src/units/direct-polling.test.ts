@@ -1,7 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
 import type { WaitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
-import { earlyAnswer } from './early-answer.ts';
+import { waitByDirectPolling } from './direct-polling.ts';
 
 const name = 'web.service';
 const machine = '1'.repeat(32);
@@ -28,12 +28,12 @@ async function place(more = ''): ReturnType<PlacedCluster['assign']> {
 async function wait(
   more: Partial<WaitRequest> = {},
   meanwhile?: () => void,
-): ReturnType<typeof earlyAnswer> {
+): ReturnType<typeof waitByDirectPolling> {
   const detail: PlacedCluster['units']['detail'] = (unit) => {
     reads += 1;
     return cluster.units.detail(unit);
   };
-  const answer = earlyAnswer(
+  const answer = waitByDirectPolling(
     { units: { ...cluster.units, detail }, clock },
     {
       units: [name],

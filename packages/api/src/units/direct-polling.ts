@@ -19,7 +19,7 @@ const maxPauseMs = 200;
  * @param opening - resolves when the cluster is loaded
  * @returns all lines of the wait if the units reach their state before that, and otherwise null
  */
-export async function earlyAnswer(
+export async function waitByDirectPolling(
   sources: Sources,
   request: Required<WaitRequest>,
   opening: Promise<unknown>,

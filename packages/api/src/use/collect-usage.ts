@@ -2,13 +2,13 @@ import { isTooOld } from '@muster/client';
 import { forEachLimited, messageOf, withTimeout } from '@muster/core';
 import type { UseSample } from '@muster/core';
 import type { UseBody } from '@muster/protocol';
-import { countersAnswer } from '@muster/protocol/schemas/use-schemas';
+import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
-import { fits } from '../v1/check-body.ts';
-import type { ChosenMachine } from './choose-machines.ts';
+import { matchesSchema } from '../v1/check-body.ts';
+import type { UsageSourceMachine } from './choose-machines.ts';
 
 type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
 type Gap = Omit<UseBody['missing'][number], 'machine'>;
@@ -24,7 +24,7 @@ const silent: Gap = { code: 'silent', why: `does not answer within ${silenceMs /
 const notAsked: Gap = { code: 'not-asked', why: 'was not asked, because the others took too long' };
 const failed = (why: string): Gap => ({ code: 'failed', why });
 
-export async function ownSample({ meter, clock }: Asker): Promise<UseSample> {
+export async function localUsageSample({ meter, clock }: Asker): Promise<UseSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };
 }
 
@@ -33,7 +33,7 @@ export async function ownSample({ meter, clock }: Asker): Promise<UseSample> {
  * @throws {HttpError} 403 on a worker, which may not call other machines
  */
 export async function collectUsage(
-  chosen: readonly ChosenMachine[],
+  chosen: readonly UsageSourceMachine[],
   asker: Asker,
   signal: AbortSignal,
 ): Promise<UseBody> {
@@ -54,7 +54,7 @@ export async function collectUsage(
   return { machines, missing };
 }
 
-async function askInTime(chosen: ChosenMachine, asker: Asker): Promise<UseSample | Gap> {
+async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UseSample | Gap> {
   const late = new AbortController();
   try {
     const answer = await withTimeout(ask(chosen, asker, late.signal), silenceMs, asker.clock);
@@ -68,11 +68,11 @@ async function askInTime(chosen: ChosenMachine, asker: Asker): Promise<UseSample
 }
 
 async function ask(
-  { machine, presence }: ChosenMachine,
+  { machine, presence }: UsageSourceMachine,
   asker: Asker,
   signal: AbortSignal,
 ): Promise<UseSample | Gap> {
-  if (machine === asker.self.machineId) return ownSample(asker);
+  if (machine === asker.self.machineId) return localUsageSample(asker);
   if (presence === undefined) return { code: 'absent', why: 'is absent' };
   const { apiUrl } = presence;
   if (apiUrl === null) return failed('has no API that other machines can reach');
@@ -91,13 +91,14 @@ async function ask(
     return { code: 'too-old', why: 'has a musterd that is too old for this' };
   if (status !== 200) return failed(`answers with status ${status}`);
   const sample: unknown = JSON.parse(Buffer.concat(pieces).toString());
-  if (!fits(countersAnswer, sample)) return failed('gives an answer that is not valid');
+  if (!matchesSchema(usageCountersResponse, sample))
+    return failed('gives an answer that is not valid');
   return { at: sample.at, units: sample.units };
 }
 
 /** `collectUsage` for the benchmark, which still passes the option `forward`. */
 export const askMachines = (
-  chosen: readonly ChosenMachine[],
+  chosen: readonly UsageSourceMachine[],
   { forward, ...asker }: Omit<Asker, 'peers'> & { forward: PeerContext },
   signal: AbortSignal,
 ) => collectUsage(chosen, { ...asker, peers: forward.peers }, signal);

@@ -3,12 +3,12 @@ import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
 import { ownDirectories, ownerOf, prefixOf, readMark } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
 import { assertNoUnitProblems } from '../http/http-error.ts';
-import type { UnitText } from './live-files.ts';
+import type { NamedUnitFile } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
 
 /** A resource of a confined project that a unit outside the project uses. */
-interface Trespass {
+interface Violation {
   readonly project: string;
   readonly kind: 'prefix' | 'port' | 'host' | 'credential' | 'directory';
   readonly what: string;
@@ -18,7 +18,10 @@ interface Trespass {
  * Finds a confined project's resource that the unit uses. Credentials and directories count,
  * because a deployer could put code into them, which the outside unit would run as root.
  */
-export function trespassOf(owners: Owners, { name, text }: UnitText): Trespass | null {
+export function findConfinementViolation(
+  owners: Owners,
+  { name, text }: NamedUnitFile,
+): Violation | null {
   if (owners.size === 0) return null;
   const owner = ownerOf(name, owners.keys());
   if (owner !== null) return { project: owner, kind: 'prefix', what: prefixOf(owner) };
@@ -32,10 +35,10 @@ export function trespassOf(owners: Owners, { name, text }: UnitText): Trespass |
     const project = ownerOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
     if (project !== null) return { project, kind: 'directory', what };
   }
-  return networkTrespass(owners, facts);
+  return findPortOrHostViolation(owners, facts);
 }
 
-export function networkTrespass(owners: Owners, facts: UnitFacts): Trespass | null {
+export function findPortOrHostViolation(owners: Owners, facts: UnitFacts): Violation | null {
   for (const [project, limits] of owners) {
     const route = facts.routing.routes?.find(({ host }) => limits?.hosts.includes(host));
     if (route !== undefined) return { project, kind: 'host', what: route.host };
@@ -49,7 +52,10 @@ export function networkTrespass(owners: Owners, facts: UnitFacts): Trespass | nu
   return null;
 }
 
-export function describeTrespass(unit: string, { project, kind, what }: Trespass): string {
+export function describeConfinementViolation(
+  unit: string,
+  { project, kind, what }: Violation,
+): string {
   const remedy =
     kind === 'prefix'
       ? `only an apply of ${project} can create it or change its file`
@@ -58,9 +64,9 @@ export function describeTrespass(unit: string, { project, kind, what }: Trespass
 }
 
 /** Returns why a unit outside the confined projects must not get this file, or null if it may. */
-export function outsiderProblem(owners: Owners, unit: UnitText): string | null {
-  const trespass = trespassOf(owners, unit);
-  if (trespass !== null) return describeTrespass(unit.name, trespass);
+export function unconfinedUnitProblem(owners: Owners, unit: NamedUnitFile): string | null {
+  const trespass = findConfinementViolation(owners, unit);
+  if (trespass !== null) return describeConfinementViolation(unit.name, trespass);
   if (readMark(unit.text) === null) return null;
   return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its project with limits`;
 }
@@ -70,14 +76,14 @@ export function outsiderProblem(owners: Owners, unit: UnitText): string | null {
  * outside a revision. If limits are set concurrently, the leader places no unit with the prefix.
  * @throws {UnitsRefusedError} with the code `confined`
  */
-export async function assertOutsiders(
+export async function assertNoConfinementViolations(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
 ): Promise<void> {
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
   const problems = writes.flatMap(({ name, set }) => {
-    const reason = set && outsiderProblem(owners, { name, text: set.file });
+    const reason = set && unconfinedUnitProblem(owners, { name, text: set.file });
     if (reason === null) return [];
     return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
   });

@@ -8,25 +8,34 @@ import {
   roles,
   verdicts,
 } from '@muster/core';
-import { failedChange } from './change-answers.ts';
-import { changeFields, machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
+import { failedChange } from './change-responses.ts';
+import {
+  incrementalListFields,
+  machine,
+  origin,
+  reason,
+  revision,
+  silentSince,
+} from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
-const desiredState = words(desiredStates, { description: 'What users asked for.' });
+const desiredState = stringEnum(desiredStates, { description: 'What users asked for.' });
 const project = Type.Optional(
   Type.String({ description: 'The project that the unit belongs to, if there is one.' }),
 );
-const role = words(roles, {
+const role = stringEnum(roles, {
   description:
     '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
 });
 
 const failures = Type.Object(
   {
-    attempts: count({ description: 'How often the unit was moved because it had failed.' }),
-    limit: nullable(count(), { description: 'The largest number of attempts. null: no limit.' }),
+    attempts: unsignedInt({ description: 'How often the unit was moved because it had failed.' }),
+    limit: nullable(unsignedInt(), {
+      description: 'The largest number of attempts. null: no limit.',
+    }),
     isExhausted: Type.Boolean({
       description: 'The unit is not moved any more, until somebody changes or starts it.',
     }),
@@ -35,24 +44,28 @@ const failures = Type.Object(
   { title: 'Failures', description: 'Moves of a unit with `Reschedule=on-failure`.' },
 );
 
-export const unitAnswer = Type.Object(
+export const unitResponse = Type.Object(
   {
     name: unit,
     hash,
     desiredState,
-    currentState: words(desiredStates, {
+    currentState: stringEnum(desiredStates, {
       description:
         "As fleet has it: `inactive` until a machine has carried out the latest request, then that request's state.",
     }),
     isGlobal: Type.Boolean({ description: 'It runs on all suitable machines (`Global=`).' }),
     description: nullable(Type.String(), { description: '`Description=` of the unit file.' }),
     machines: Type.Array(Type.Object({ machine, role }), { description: 'Sorted by machine.' }),
-    restarts: count({
+    restarts: unsignedInt({
       description: 'Grows with each request to restart or stop it on all machines.',
     }),
-    perMachine: Type.Record(Type.String(), Type.Object({ restarts: count(), starts: count() }), {
-      description: 'Requests for single machines, by machine id.',
-    }),
+    perMachine: Type.Record(
+      Type.String(),
+      Type.Object({ restarts: unsignedInt(), starts: unsignedInt() }),
+      {
+        description: 'Requests for single machines, by machine id.',
+      },
+    ),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
     keptOn: Type.Optional(
       Type.Array(machine, { description: 'The machines that keep a copy since a restore.' }),
@@ -62,24 +75,24 @@ export const unitAnswer = Type.Object(
       Type.String({ description: 'Only in the list: the machine with the data of a sticky unit.' }),
     ),
     origin,
-    revision: count({ description: 'Changes with each change of the unit.' }),
+    revision: unsignedInt({ description: 'Changes with each change of the unit.' }),
   },
   { title: 'Unit' },
 );
 
-export const unitsAnswer = Type.Object(
+export const unitsResponse = Type.Object(
   {
     revision,
-    units: Type.Array(unitAnswer, { description: 'Sorted by name.' }),
-    ...changeFields('the name'),
+    units: Type.Array(unitResponse, { description: 'Sorted by name.' }),
+    ...incrementalListFields('the name'),
     silentSince,
   },
   { title: 'Units' },
 );
 
 const exitFields = {
-  code: words(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
-  status: count({ description: 'The exit status, or the number of the signal.' }),
+  code: stringEnum(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
+  status: unsignedInt({ description: 'The exit status, or the number of the signal.' }),
   option: Type.Optional(
     Type.String({
       description: '`ExecStartPre` or `ExecStartPost`, if the process is not the main one.',
@@ -89,7 +102,7 @@ const exitFields = {
 
 const check = Type.Object(
   {
-    status: words(checkStatuses, {
+    status: stringEnum(checkStatuses, {
       description: '`pending`: this run has not passed yet, and `CheckStartSec=` is not over.',
     }),
     hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
@@ -121,8 +134,8 @@ const crash = Type.Object(
     invocationId: nullable(Type.String(), { description: 'Identifies the run in the journal.' }),
     result: Type.String({ description: "systemd's `Result` of that run." }),
     exit: Type.Optional(Type.Object(exitFields)),
-    ranMs: count({ description: 'The time from its start to its end.' }),
-    upMs: count({ description: 'The part of `ranMs` in which it was active.' }),
+    ranMs: unsignedInt({ description: 'The time from its start to its end.' }),
+    upMs: unsignedInt({ description: 'The part of `ranMs` in which it was active.' }),
   },
   {
     title: 'Crash',
@@ -130,12 +143,12 @@ const crash = Type.Object(
   },
 );
 
-export const stateAnswer = Type.Object(
+export const stateResponse = Type.Object(
   {
     unit,
     machine,
     condition: Type.Optional(
-      words(conditions, {
+      stringEnum(conditions, {
         description:
           'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `unhealthy` (it is active, but fails its check), `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
       }),
@@ -154,16 +167,18 @@ export const stateAnswer = Type.Object(
       }),
       { description: 'How the process that made a service fail has ended. null: none did.' },
     ),
-    flapping: nullable(count(), {
+    flapping: nullable(unsignedInt(), {
       description:
         'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
     }),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
-    port: Type.Optional(count({ description: 'The port that the copy has for `Ports=auto`.' })),
+    port: Type.Optional(
+      unsignedInt({ description: 'The port that the copy has for `Ports=auto`.' }),
+    ),
     kept: Type.Optional(
       Type.Object(
-        { desiredState: words(['loaded', 'launched'], { description: 'Its last order.' }) },
+        { desiredState: stringEnum(['loaded', 'launched'], { description: 'Its last order.' }) },
         { description: 'The copy is from before a restore, and muster leaves it alone.' },
       ),
     ),
@@ -172,8 +187,8 @@ export const stateAnswer = Type.Object(
       Type.Object(
         {
           path: Type.String({ description: 'Their destination, or a relative path.' }),
-          bytes: count(),
-          totalBytes: count(),
+          bytes: unsignedInt(),
+          totalBytes: unsignedInt(),
         },
         { description: 'The files that the unit waits for.' },
       ),
@@ -184,7 +199,7 @@ export const stateAnswer = Type.Object(
     problemDetails: Type.Optional(
       Type.Object(
         {
-          code: words(
+          code: stringEnum(
             ['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'],
             {
               description: 'Later versions may add codes.',
@@ -211,11 +226,11 @@ export const stateAnswer = Type.Object(
   { title: 'UnitState', description: 'What systemd says of a unit on one machine.' },
 );
 
-export const statesAnswer = Type.Object(
+export const statesResponse = Type.Object(
   {
     revision,
-    states: Type.Array(stateAnswer, { description: 'Sorted by unit and machine.' }),
-    ...changeFields('`UNIT MACHINE`'),
+    states: Type.Array(stateResponse, { description: 'Sorted by unit and machine.' }),
+    ...incrementalListFields('`UNIT MACHINE`'),
     pending: Type.Array(
       Type.Object({
         unit,
@@ -223,7 +238,7 @@ export const statesAnswer = Type.Object(
           description: 'The absent machine that has the unit. null: none has it.',
         }),
         code: Type.Optional(
-          words(pendingCodes, {
+          stringEnum(pendingCodes, {
             description: '`reason` for programs. Later versions may add codes.',
           }),
         ),
@@ -236,9 +251,9 @@ export const statesAnswer = Type.Object(
   { title: 'States' },
 );
 
-export const unitDetailAnswer = Type.Object(
+export const unitDetailResponse = Type.Object(
   {
-    ...unitAnswer.properties,
+    ...unitResponse.properties,
     file: nullable(Type.String(), { description: 'null: it is missing in the store.' }),
     options: Type.Array(
       Type.Object({ section: Type.String(), name: Type.String(), value: Type.String() }),
@@ -249,20 +264,20 @@ export const unitDetailAnswer = Type.Object(
         machine,
         role,
         hash,
-        desiredState: words(['loaded', 'launched']),
-        restarts: count(),
-        starts: count(),
+        desiredState: stringEnum(['loaded', 'launched']),
+        restarts: unsignedInt(),
+        starts: unsignedInt(),
         reason,
         heldBack: Type.Optional(
           Type.String({
             description: 'Only while a change of the unit has failed: which file it has, and why.',
           }),
         ),
-        revision: count(),
+        revision: unsignedInt(),
       }),
       { description: "The leader's orders. Sorted by machine." },
     ),
-    states: Type.Array(stateAnswer, { description: 'Sorted by machine.' }),
+    states: Type.Array(stateResponse, { description: 'Sorted by machine.' }),
   },
   { title: 'UnitDetail' },
 );
@@ -270,10 +285,10 @@ export const unitDetailAnswer = Type.Object(
 export const unitResult = Type.Object(
   {
     name: unit,
-    result: words(['created', 'updated', 'unchanged', 'conflict'], {
+    result: stringEnum(['created', 'updated', 'unchanged', 'conflict'], {
       description: '`conflict`: others kept changing the unit, and nothing was written.',
     }),
-    revision: count({ description: 'Of the write. 0 for a conflict.' }),
+    revision: unsignedInt({ description: 'Of the write. 0 for a conflict.' }),
     hash,
     desiredState,
     isGlobal: Type.Boolean(),
@@ -295,9 +310,9 @@ const isHeld = Type.Optional(
   Type.Literal(true, { description: 'The request takes effect when the restore is accepted.' }),
 );
 
-export const unitsWrittenAnswer = Type.Object(
+export const unitsWrittenResponse = Type.Object(
   {
-    revision: count({ description: 'The highest of all results.' }),
+    revision: unsignedInt({ description: 'The highest of all results.' }),
     units: Type.Array(unitResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -307,10 +322,10 @@ export const unitsWrittenAnswer = Type.Object(
 export const destroyResult = Type.Object(
   {
     name: unit,
-    result: words(['destroyed', 'absent', 'conflict'], {
+    result: stringEnum(['destroyed', 'absent', 'conflict'], {
       description: '`absent`: there was no such unit.',
     }),
-    revision: count({ description: 'Of the write. 0 if nothing was written.' }),
+    revision: unsignedInt({ description: 'Of the write. 0 if nothing was written.' }),
     project,
     isSticky: Type.Optional(
       Type.Literal(true, { description: 'A unit of the same name returns to its machine.' }),
@@ -319,9 +334,9 @@ export const destroyResult = Type.Object(
   { title: 'DestroyResult' },
 );
 
-export const unitsDestroyedAnswer = Type.Object(
+export const unitsDestroyedResponse = Type.Object(
   {
-    revision: count({ description: 'The highest of all results.' }),
+    revision: unsignedInt({ description: 'The highest of all results.' }),
     units: Type.Array(destroyResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -331,7 +346,7 @@ export const unitsDestroyedAnswer = Type.Object(
 const explanation = Type.Object(
   {
     unit,
-    status: words(['placed', 'pending', 'inactive', 'template', 'unreadable'], {
+    status: stringEnum(['placed', 'pending', 'inactive', 'template', 'unreadable'], {
       description:
         '`placed`: a present machine has the unit. `pending`: it should run, but none has it. `unreadable`: one of its records cannot be parsed.',
     }),
@@ -340,7 +355,7 @@ const explanation = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        verdict: words(verdicts, { description: 'How the machine relates to the unit.' }),
+        verdict: stringEnum(verdicts, { description: 'How the machine relates to the unit.' }),
         reason,
         blockedBy: Type.Optional(
           Type.String({ description: 'The unit that is in the way there.' }),
@@ -355,14 +370,14 @@ const explanation = Type.Object(
   { title: 'Explanation' },
 );
 
-export const explanationAnswer = Type.Object(
+export const explanationResponse = Type.Object(
   { revision, ...explanation.properties, silentSince },
   { title: 'ExplanationAnswer' },
 );
 
 const { revision: _, ...plannedResult } = unitResult.properties;
 
-export const unitsPlannedAnswer = Type.Object(
+export const unitsPlannedResponse = Type.Object(
   {
     revision,
     units: Type.Array(Type.Object({ ...plannedResult, explanation }), {

@@ -2,7 +2,7 @@ import type { UnitUse } from '@muster/core';
 import type { MachineUseBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
 import { readMachineId } from '../v1/read-request.ts';
 
@@ -10,14 +10,14 @@ import { readMachineId } from '../v1/read-request.ts';
 const sampleMs = 500;
 
 /** Answers for this machine, or forwards the request to the machine in its path. */
-export async function getMachineUse(exchange: Exchange, options: ApiContext): Promise<void> {
+export async function getMachineUsage(exchange: HttpExchange, options: ApiContext): Promise<void> {
   const machine = readMachineId(exchange.params['id'] ?? '');
-  if (machine === options.self.machineId) return getOwnUse(exchange, options);
+  if (machine === options.self.machineId) return getLocalUsage(exchange, options);
   await proxyToPeer(exchange, options, { machine, path: '/v1/local/use' });
 }
 
-export async function getOwnUse(
-  { res, signal }: Exchange,
+export async function getLocalUsage(
+  { res, signal }: HttpExchange,
   { inspector, clock, self, ownUnits = () => [] }: ApiContext,
 ): Promise<void> {
   // The kernel also counts the units in a slice as usage of the slice.
@@ -27,12 +27,12 @@ export async function getOwnUse(
   await clock.sleep(sampleMs, signal);
   const after = await inspector.use(units);
   const ms = clock.monotonic() - from;
-  const body: MachineUseBody = { machine: self.machineId, ...totalUse(before, after, ms) };
+  const body: MachineUseBody = { machine: self.machineId, ...totalUsage(before, after, ms) };
   sendJson(res, 200, body);
 }
 
 /** Sums up the usage of all units. A value is null when the kernel measures it for none of them. */
-export function totalUse(
+export function totalUsage(
   before: readonly UnitUse[],
   after: readonly UnitUse[],
   ms: number,

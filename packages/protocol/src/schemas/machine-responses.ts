@@ -1,7 +1,13 @@
 import * as Type from '@sinclair/typebox';
-import { changeFields, machine, origin, revision, silentSince } from './common-answers.ts';
-import { task } from './move-answers.ts';
-import { count, nullable, words } from './schema.ts';
+import {
+  incrementalListFields,
+  machine,
+  origin,
+  revision,
+  silentSince,
+} from './common-responses.ts';
+import { task } from './move-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
 
 const resource = (description: string): Type.TNumber => Type.Number({ description, minimum: 0 });
 
@@ -13,7 +19,7 @@ const cordon = nullable(
   { description: 'Set while the machine takes no new units.' },
 );
 
-export const machineAnswer = Type.Object(
+export const machineResponse = Type.Object(
   {
     id: machine,
     hostname: Type.String(),
@@ -67,7 +73,7 @@ export const machineAnswer = Type.Object(
     }),
     cordon,
     task,
-    units: count({ description: 'How many units are assigned to it.' }),
+    units: unsignedInt({ description: 'How many units are assigned to it.' }),
   },
   { title: 'Machine' },
 );
@@ -80,7 +86,7 @@ export const absentMachine = Type.Object(
         description: 'Only in `/v1/cluster`. null: this musterd does not know it.',
       }),
     ),
-    units: count({ description: 'How many units are still assigned to it.' }),
+    units: unsignedInt({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
     loss: nullable(
       Type.Object({
@@ -96,24 +102,24 @@ export const absentMachine = Type.Object(
   { title: 'AbsentMachine', description: 'An absent machine that has units.' },
 );
 
-export const machinesAnswer = Type.Object(
+export const machinesResponse = Type.Object(
   {
     revision,
-    machines: Type.Array(machineAnswer, { description: 'Sorted by id.' }),
-    ...changeFields('the id'),
+    machines: Type.Array(machineResponse, { description: 'Sorted by id.' }),
+    ...incrementalListFields('the id'),
     absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
     silentSince,
   },
   { title: 'Machines' },
 );
 
-export const machineNamesAnswer = Type.Object(
+export const machineNamesResponse = Type.Object(
   {
     revision,
     machines: Type.Array(
       Type.Object({
         id: machine,
-        state: words(['present', 'absent', 'former'], {
+        state: stringEnum(['present', 'absent', 'former'], {
           description: '`former`: it is absent, and has no records and no valid certificate.',
         }),
         hostname: Type.Optional(Type.String({ description: 'Its latest known host name.' })),
@@ -128,7 +134,7 @@ export const machineNamesAnswer = Type.Object(
   { title: 'MachineNames' },
 );
 
-export const cordonAnswer = Type.Object(
+export const cordonResponse = Type.Object(
   {
     machine,
     isPresent: Type.Boolean({ description: 'false: this holds as soon as the machine is there.' }),
@@ -143,7 +149,7 @@ export const cordonAnswer = Type.Object(
   { title: 'CordonedMachine' },
 );
 
-export const brakeAnswer = Type.Object(
+export const brakeResponse = Type.Object(
   {
     isOn: Type.Boolean({ description: 'Units of absent machines are not placed elsewhere.' }),
     reason: nullable(Type.String(), { description: 'One phrase. null: it was never on.' }),
@@ -154,18 +160,18 @@ export const brakeAnswer = Type.Object(
   { title: 'Brake', description: 'It stops failover when many machines vanish at once.' },
 );
 
-export const brakeStatusAnswer = Type.Object(
-  { revision, ...brakeAnswer.properties, absent: Type.Array(absentMachine), silentSince },
+export const brakeStatusResponse = Type.Object(
+  { revision, ...brakeResponse.properties, absent: Type.Array(absentMachine), silentSince },
   { title: 'BrakeStatus' },
 );
 
-export const lossesAnswer = Type.Object(
+export const lossesAcceptedResponse = Type.Object(
   {
     revision,
     machines: Type.Array(
       Type.Object({
         machine,
-        result: words(['accepted', 'present', 'unknown'], {
+        result: stringEnum(['accepted', 'present', 'unknown'], {
           description: '`present`: it is not absent. `unknown`: nothing is stored about it.',
         }),
       }),
@@ -175,10 +181,10 @@ export const lossesAnswer = Type.Object(
   { title: 'LossesAccepted' },
 );
 
-export const forgottenAnswer = Type.Object(
+export const machineForgottenResponse = Type.Object(
   {
     machine,
-    result: words(['forgotten', 'pending', 'unknown'], {
+    result: stringEnum(['forgotten', 'pending', 'unknown'], {
       description:
         '`pending`: the leader will remove it. `unknown`: nothing is stored about the machine.',
     }),
@@ -187,7 +193,7 @@ export const forgottenAnswer = Type.Object(
   { title: 'ForgottenMachine' },
 );
 
-export const metadataAnswer = Type.Object(
+export const metadataResponse = Type.Object(
   {
     machine,
     metadata: Type.Record(Type.String(), nullable(Type.String()), {
@@ -200,7 +206,7 @@ export const metadataAnswer = Type.Object(
   { title: 'MachineMetadata' },
 );
 
-export const machineUseAnswer = Type.Object(
+export const machineUsageResponse = Type.Object(
   {
     machine,
     cpus: nullable(Type.Number(), { description: 'CPUs used during half a second.' }),

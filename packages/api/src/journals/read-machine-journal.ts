@@ -6,7 +6,7 @@ import { localJournalLine } from '@muster/protocol/schemas/journal-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { apiUrlOf, getFromPeer } from '../http/peers.ts';
-import { fits } from '../v1/check-body.ts';
+import { matchesSchema } from '../v1/check-body.ts';
 import { localJournal, maxEntryLength } from './local-journal.ts';
 
 const silenceMs = 5000;
@@ -20,7 +20,7 @@ interface Question {
 }
 
 /** Yields one machine's journal lines with their lengths. Throws if they are incomplete. */
-export async function* askMachine(
+export async function* readMachineJournal(
   context: ApiContext,
   question: Question,
 ): AsyncGenerator<{ readonly line: LocalJournalLine; readonly size: number }> {
@@ -32,7 +32,7 @@ export async function* askMachine(
   for await (const texts of splitLines(pieces, 2 * maxEntryLength)) {
     for (const text of texts) {
       const line: unknown = JSON.parse(text ?? 'null');
-      if (!fits(localJournalLine, line))
+      if (!matchesSchema(localJournalLine, line))
         throw new HttpError(502, 'bad-answer', 'its answer is no journal');
       if (line.type === 'error') throw new HttpError(502, line.code, line.message);
       yield { line, size: text?.length ?? 0 };

@@ -4,7 +4,7 @@ import { isHeld } from '@muster/core/recovery';
 import { certificateFinder, findProxy } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import type { RestartsBody } from '@muster/protocol';
-import { hostOfDirectives } from './proxy-values.ts';
+import { hostOfHaproxyCredential } from './proxy-values.ts';
 
 type Loading = NonNullable<RestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
@@ -13,7 +13,7 @@ type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
  * Reports for each entry machine whether its proxy has loaded a credential.
  * @param now - in ms since the epoch
  */
-export function renderLoading(
+export function renderProxyCredentialStatus(
   snapshot: ClusterSnapshot,
   credential: Credential,
   now: number,
@@ -45,7 +45,7 @@ function hostsThatUse(
   const { name, certificate } = credential;
   const served = [...snapshot.routes.values()].filter(({ paths }) => paths.length > 0);
   if (certificate === undefined) {
-    const wanted = hostOfDirectives(name);
+    const wanted = hostOfHaproxyCredential(name);
     const hosts = served.filter(({ host }) => host === wanted);
     return wanted !== null && hosts.length === 0 ? `no route has the host ${wanted}` : hosts;
   }

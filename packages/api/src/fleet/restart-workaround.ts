@@ -1,7 +1,7 @@
 import type { DesiredState, Revision, Unit, UnitWrite } from '@muster/core';
 
 /** Tracks a unit that a PUT request to this server has set from `launched` to `loaded`. */
-export interface Lowering {
+export interface TrackedStop {
   /** The unit's revision after that request. */
   readonly revision: Revision;
   /** When a GET request first found the unit stopped, in monotonic ms. Null until then. */
@@ -9,7 +9,7 @@ export interface Lowering {
 }
 
 /** What a GET request for the unit has read from etcd. */
-export interface Found {
+export interface ObservedUnit {
   readonly modRevision: Revision;
   /** As `fleetCurrentState` returns it. */
   readonly currentState: DesiredState;
@@ -19,17 +19,17 @@ export interface Found {
   readonly now: number;
 }
 
-export interface Shown {
+export interface ReportedState {
   /** The state to report, or null to omit the field. */
   readonly currentState: DesiredState | null;
   /** The tracking state for the next GET request. Null if the real state is shown from now on. */
-  readonly lowering: Lowering | null;
+  readonly lowering: TrackedStop | null;
 }
 
 /** How long a stopped unit is shown as `launched`. fleetctl polls every 250 ms, so it sees this. */
 const stillLaunchedMs = 500;
 
-export function isLowering(before: Unit | null, { set }: UnitWrite): boolean {
+export function isStopWrite(before: Unit | null, { set }: UnitWrite): boolean {
   return before?.desiredState === 'launched' && set?.desiredState === 'loaded';
 }
 
@@ -40,7 +40,7 @@ export function isLowering(before: Unit | null, { set }: UnitWrite): boolean {
  * launch the unit before it has stopped. A client that waits for `loaded`, as `fleetctl stop` does,
  * gets that afterwards. Any other write to the unit ends the workaround.
  */
-export function showLowering(lowering: Lowering, found: Found): Shown {
+export function stateToReportAfterStop(lowering: TrackedStop, found: ObservedUnit): ReportedState {
   const { modRevision, currentState, isDone, now } = found;
   if (modRevision > lowering.revision) return { currentState, lowering: null };
   const isReadBefore = modRevision < lowering.revision;

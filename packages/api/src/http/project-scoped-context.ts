@@ -1,5 +1,5 @@
 import type { ApiContext } from './context.ts';
-import type { Exchange } from './exchange.ts';
+import type { HttpExchange } from './exchange.ts';
 
 type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;
 
@@ -7,12 +7,12 @@ type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;
  * Returns a context that limits reads of a status or journal to a deployer's project. The project
  * is passed to the unit's machine, which alone knows whether its host has a unit of that name.
  */
-export function confinedContext<T extends Readers>(
+export function projectScopedContext<T extends Readers>(
   context: T,
   {
     caller,
     query,
-  }: { readonly caller: Pick<Exchange['caller'], 'project'>; readonly query: URLSearchParams },
+  }: { readonly caller: Pick<HttpExchange['caller'], 'project'>; readonly query: URLSearchParams },
 ): T {
   const project = caller.project ?? query.get('confined');
   if (project === null) return context;

@@ -3,7 +3,10 @@ import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/
 import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
-export function assertHeeded(snapshot: ClusterSnapshot, feature: Feature = 'moves'): void {
+export function assertFeatureSupported(
+  snapshot: ClusterSnapshot,
+  feature: Feature = 'moves',
+): void {
   const problem = olderVersionProblem(snapshot, feature);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
 }
@@ -34,7 +37,10 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
 }
 
 /** Returns a message if a musterd is too old for an option of these files, and otherwise null. */
-export function ignoredOption(snapshot: ClusterSnapshot, files: readonly NewFile[]): string | null {
+export function unsupportedOptionProblem(
+  snapshot: ClusterSnapshot,
+  files: readonly NewFile[],
+): string | null {
   for (const { feature, phrase } of newerOptions(files)) {
     const problem = olderVersionProblem(snapshot, feature);
     if (problem !== null) return `${phrase}, but ${problem}`;
@@ -46,13 +52,13 @@ export function ignoredOption(snapshot: ClusterSnapshot, files: readonly NewFile
  * Throws 409 if a musterd is too old for an option. Reads the cluster only if a file has one.
  * @param writes - only those with a new file, because stopping a unit must work in any cluster
  */
-export async function assertOptionsHeeded(
+export async function assertOptionsSupported(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
 ): Promise<void> {
   const files = writes.map(({ name, set }): NewFile => [name, set?.file]);
   if (newerOptions(files).length === 0) return;
-  const problem = ignoredOption((await registry.cluster()).snapshot(), files);
+  const problem = unsupportedOptionProblem((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
 }
 

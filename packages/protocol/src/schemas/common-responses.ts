@@ -1,9 +1,11 @@
 import * as Type from '@sinclair/typebox';
-import { count } from './schema.ts';
+import { unsignedInt } from './schema.ts';
 
 /** Fields that several responses share. Later versions may add fields to any response. */
 
-export const revision = count({ description: "etcd's revision that the answer is made from." });
+export const revision = unsignedInt({
+  description: "etcd's revision that the answer is made from.",
+});
 
 /** Marks a response as stale, because musterd made it from its cache during an outage of etcd. */
 export const silentSince = Type.Optional(
@@ -23,15 +25,15 @@ export const origin = Type.Object(
     commit: Type.Optional(
       Type.String({ description: 'The git commit that the unit file came from, if it is known.' }),
     ),
-    at: Type.Optional(count({ description: 'In ms since the epoch, if it was recorded.' })),
+    at: Type.Optional(unsignedInt({ description: 'In ms since the epoch, if it was recorded.' })),
   },
   { title: 'Origin', description: 'Who made the latest change.' },
 );
 
 /** The fields of a long list that has only changed rows. @param key - what identifies a row */
-export const changeFields = (key: string) => ({
+export const incrementalListFields = (key: string) => ({
   since: Type.Optional(
-    count({
+    unsignedInt({
       description:
         'The list has only rows that have changed since this revision. Absent: it has all.',
     }),

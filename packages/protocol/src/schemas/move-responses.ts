@@ -1,11 +1,11 @@
 import * as Type from '@sinclair/typebox';
 import { departures, drainStates, moveOrders, rebootStates } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
+import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
 
 /** The schemas for moves of units between machines, and for drains. */
 
-const order = words(moveOrders, {
+const order = stringEnum(moveOrders, {
   description:
     '`successor-first`: the old copy runs until the new one is up. `stop-first`: it ends before.',
 });
@@ -37,7 +37,7 @@ export const plannedMove = Type.Object({
   gain: Type.Optional(Type.String({ description: 'What the move improves, as one phrase.' })),
 });
 
-export const movesAnswer = Type.Object(
+export const movesResponse = Type.Object(
   {
     revision,
     moves: Type.Array(move, { description: 'Moves under way, except those of a rebalance.' }),
@@ -46,10 +46,10 @@ export const movesAnswer = Type.Object(
   { title: 'Moves' },
 );
 
-export const moveBegunAnswer = Type.Object(
+export const moveBegunResponse = Type.Object(
   {
     revision,
-    result: words(['begun', 'there', 'noted'], {
+    result: stringEnum(['begun', 'there', 'noted'], {
       description:
         '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
     }),
@@ -62,7 +62,7 @@ export const moveBegunAnswer = Type.Object(
   { title: 'MoveBegun' },
 );
 
-const state = words([...new Set([...drainStates, ...rebootStates])], {
+const state = stringEnum([...new Set([...drainStates, ...rebootStates])], {
   description:
     '`drained`: every unit that could go has left the machine. A reboot is `waiting`, `draining`, `rebooting` and then `checking`.',
 });
@@ -70,7 +70,7 @@ const state = words([...new Set([...drainStates, ...rebootStates])], {
 /** A machine's drain or reboot, as the list of machines shows it. */
 export const task = nullable(
   Type.Object({
-    type: words(['drain', 'reboot']),
+    type: stringEnum(['drain', 'reboot']),
     state,
     since: Type.Number({ description: 'When this state began, in ms since the epoch.' }),
     origin,
@@ -78,17 +78,17 @@ export const task = nullable(
   { description: 'What is done with the machine. It takes no new units, unless it is `waiting`.' },
 );
 
-export const drainAnswer = Type.Object(
+export const drainResponse = Type.Object(
   {
     revision,
     machine,
-    task: nullable(words(['drain', 'reboot']), {
+    task: nullable(stringEnum(['drain', 'reboot']), {
       description: 'null: the machine is not drained. `units` shows what would become of them.',
     }),
     state: nullable(state),
     since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
-    moved: count({ description: 'How many units have left the machine.' }),
-    of: count({ description: 'How many units have left it, or can still go.' }),
+    moved: unsignedInt({ description: 'How many units have left the machine.' }),
+    of: unsignedInt({ description: 'How many units have left it, or can still go.' }),
     why: nullable(Type.String(), { description: 'What the drain waits for, as one phrase.' }),
     obstacle: Type.Optional(
       nullable(Type.String(), {
@@ -98,7 +98,7 @@ export const drainAnswer = Type.Object(
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        type: words(departures, {
+        type: stringEnum(departures, {
           description:
             '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
         }),
@@ -134,12 +134,14 @@ export const drainAnswer = Type.Object(
   { title: 'Drain' },
 );
 
-export const drainBegunAnswer = Type.Object(
+export const drainBegunResponse = Type.Object(
   {
     revision,
     machine,
     isPresent: Type.Boolean({ description: 'false: the drain begins when the machine is there.' }),
-    result: words(['begun', 'joined'], { description: '`joined`: it was being drained already.' }),
+    result: stringEnum(['begun', 'joined'], {
+      description: '`joined`: it was being drained already.',
+    }),
     getGoodFile,
   },
   { title: 'DrainBegun' },

@@ -1,14 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
-import { machine, revision, silentSince } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
-import type { Body } from './schema.ts';
+import { machine, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import type { BodyOf } from './schema.ts';
 
 const time = Type.Number({ description: 'In ms since the epoch.' });
 
 const certificate = Type.Object(
   {
-    state: words(certificateStates, {
+    state: stringEnum(certificateStates, {
       description: '`expiring`: less than a sixth of its lifetime is left.',
     }),
     credential: nullable(Type.String(), { description: 'The credential that holds it.' }),
@@ -17,7 +17,7 @@ const certificate = Type.Object(
     }),
     notAfter: nullable(time),
     order: nullable(
-      Type.Object({ attempts: count(), nextAt: time, problem: nullable(Type.String()) }),
+      Type.Object({ attempts: unsignedInt(), nextAt: time, problem: nullable(Type.String()) }),
       { description: 'The attempts since the last certificate was stored. null: there are none.' },
     ),
     summary: Type.String({ description: 'For people: `acme, 89 days left`.' }),
@@ -36,14 +36,14 @@ const route = Type.Object(
     isPlain: Type.Boolean({ description: 'It has `http://`.' }),
     project: nullable(Type.String(), { description: 'The project that owns the host.' }),
     units: Type.Array(Type.String(), { description: 'A template stands for its instances.' }),
-    up: count({ description: 'Copies that are up.' }),
-    wanted: count({ description: 'All copies, and launched units that have none yet.' }),
+    up: unsignedInt({ description: 'Copies that are up.' }),
+    wanted: unsignedInt({ description: 'All copies, and launched units that have none yet.' }),
     copies: Type.Array(
       Type.Object({
         unit: Type.String(),
         machine,
         address: Type.String(),
-        port: nullable(count(), { description: 'null: its machine has not chosen one yet.' }),
+        port: nullable(unsignedInt(), { description: 'null: its machine has not chosen one yet.' }),
         isUp: Type.Boolean(),
         getsRequests: Type.Boolean({ description: 'It is up, or unhealthy while none is up.' }),
       }),
@@ -59,13 +59,13 @@ const route = Type.Object(
 const proxy = Type.Object(
   {
     machine,
-    state: words(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
+    state: stringEnum(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
     problem: nullable(Type.String(), { description: 'Why musterd cannot keep it current.' }),
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
       description: 'Credentials whose present values HAProxy has refused.',
     }),
     unreachable: Type.Optional(
-      Type.Array(Type.Object({ unit: Type.String(), machine, port: count() }), {
+      Type.Array(Type.Object({ unit: Type.String(), machine, port: unsignedInt() }), {
         description: 'Copies that are up, and to which its machine cannot connect.',
       }),
     ),
@@ -74,7 +74,7 @@ const proxy = Type.Object(
   { title: 'Proxy' },
 );
 
-export const routesAnswer = Type.Object(
+export const routesResponse = Type.Object(
   {
     revision,
     routes: Type.Array(route, { description: 'Sorted by host and path.' }),
@@ -89,10 +89,10 @@ export const routesAnswer = Type.Object(
   { title: 'Routes' },
 );
 
-export const routeAuthorityAnswer = Type.Object(
+export const routeAuthorityResponse = Type.Object(
   { certificate: Type.String({ description: 'In PEM.' }) },
   { title: 'RouteAuthority' },
 );
 
-export type RoutesBody = Body<typeof routesAnswer>;
-export type RouteAuthorityBody = Body<typeof routeAuthorityAnswer>;
+export type RoutesBody = BodyOf<typeof routesResponse>;
+export type RouteAuthorityBody = BodyOf<typeof routeAuthorityResponse>;

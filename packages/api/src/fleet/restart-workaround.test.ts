@@ -1,7 +1,7 @@
 import type { DesiredState, Unit, UnitWrite } from '@muster/core';
-import { LoweredUnits } from './lowered-units.ts';
-import { isLowering, showLowering } from './show-lowering.ts';
-import type { Found, Lowering, Shown } from './show-lowering.ts';
+import { FleetStopTracker } from './stop-tracker.ts';
+import { isStopWrite, stateToReportAfterStop } from './restart-workaround.ts';
+import type { ObservedUnit, TrackedStop, ReportedState } from './restart-workaround.ts';
 
 const unit: Unit = {
   name: 'a.service',
@@ -28,14 +28,14 @@ test.each<[DesiredState | null, UnitWrite, boolean]>([
   [null, writeOf('loaded'), false],
 ])('%s, then %j: lowers a launched unit: %s', (before, write, expected) => {
   const stored = before === null ? null : { ...unit, desiredState: before };
-  expect(isLowering(stored, write)).toBe(expected);
+  expect(isStopWrite(stored, write)).toBe(expected);
 });
 
-const lowering: Lowering = { revision: 21, doneSince: null };
-const since = (doneSince: number): Lowering => ({ ...lowering, doneSince });
-const done: Found = { modRevision: 21, currentState: 'loaded', isDone: true, now: 10_000 };
+const lowering: TrackedStop = { revision: 21, doneSince: null };
+const since = (doneSince: number): TrackedStop => ({ ...lowering, doneSince });
+const done: ObservedUnit = { modRevision: 21, currentState: 'loaded', isDone: true, now: 10_000 };
 
-test.each<[string, Lowering, Partial<Found>, Shown]>([
+test.each<[string, TrackedStop, Partial<ObservedUnit>, ReportedState]>([
   [
     'not carried out yet',
     lowering,
@@ -103,7 +103,7 @@ test.each<[string, Lowering, Partial<Found>, Shown]>([
     { currentState: 'launched', lowering },
   ],
 ])('%s: %j, %j', (_what, before, found, expected) => {
-  expect(showLowering(before, { ...done, ...found })).toEqual(expected);
+  expect(stateToReportAfterStop(before, { ...done, ...found })).toEqual(expected);
 });
 
 describe('lowered units', () => {
@@ -112,7 +112,7 @@ describe('lowered units', () => {
   beforeEach(() => {
     now = 1000;
   });
-  const lowered = (): LoweredUnits => new LoweredUnits({ monotonic: () => now });
+  const lowered = (): FleetStopTracker => new FleetStopTracker({ monotonic: () => now });
 
   test('are each shown as launched for half a second', () => {
     const units = lowered();

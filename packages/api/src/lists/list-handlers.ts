@@ -2,14 +2,14 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { sendJsonText } from '../http/exchange.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { ResponseCache, toJson } from '../http/response-cache.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 import { ListHistory } from './list-history.ts';
-import { silenceOf, snapshotFor } from './list-snapshot.ts';
+import { storeOutageField, snapshotForRequest } from './list-snapshot.ts';
 
-type RenderFor = (snapshot: ClusterSnapshot, exchange: Exchange) => object;
-type Answer = (exchange: Exchange) => Promise<void>;
+type RenderFor = (snapshot: ClusterSnapshot, exchange: HttpExchange) => object;
+type Handler = (exchange: HttpExchange) => Promise<void>;
 
 interface Context {
   readonly units: UnitRegistry;
@@ -17,10 +17,10 @@ interface Context {
 }
 
 /** Creates a handler that renders a snapshot, and adds `silentSince` during an outage of etcd. */
-export function snapshotHandler(context: Context, render: RenderFor): Answer {
+export function snapshotHandler(context: Context, render: RenderFor): Handler {
   return async (exchange) => {
-    const body = render(await snapshotFor(exchange, context), exchange);
-    await sendList(exchange, toJson({ ...body, ...(await silenceOf(context)) }));
+    const body = render(await snapshotForRequest(exchange, context), exchange);
+    await sendList(exchange, toJson({ ...body, ...(await storeOutageField(context)) }));
   };
 }
 
@@ -28,12 +28,12 @@ export function snapshotHandler(context: Context, render: RenderFor): Answer {
  * Like `snapshotHandler`, but renders only once for each snapshot, and supports `?since=`.
  * @param field - the field of the body that has the rows. All others are always sent in full.
  */
-export function longList<Field extends string, Row>(
+export function incrementalListHandler<Field extends string, Row>(
   context: Context,
   field: Field,
   keyOf: (row: Row) => string,
   render: (snapshot: ClusterSnapshot) => Readonly<Record<NoInfer<Field>, readonly Row[]>>,
-): Answer {
+): Handler {
   const texts = new ResponseCache<object>();
   const plainTexts = new ResponseCache<ClusterSnapshot>();
   // All snapshots of a view share the map of units, so this cache is freed with an idle view.
@@ -55,12 +55,12 @@ export function longList<Field extends string, Row>(
   };
   return async (exchange) => {
     const since = readRevisionQuery(exchange.query, 'since');
-    const snapshot = await snapshotFor(exchange, context);
+    const snapshot = await snapshotForRequest(exchange, context);
     // The history of rows is kept only if a client follows the list with `?since=`.
     const text = exchange.query.has('since')
       ? textOf(snapshot, since)
       : plainTexts.of(snapshot, render);
-    const { silentSince } = await silenceOf(context);
+    const { silentSince } = await storeOutageField(context);
     await sendList(exchange, silentSince === undefined ? text : withSilence(text, silentSince));
   };
 }
@@ -81,7 +81,7 @@ const largestPlainChange = 4 * 1024;
 const compressed = new WeakMap<Buffer, Promise<Buffer>>();
 
 /** Sends the JSON text of a list, with gzip if it is long and the client accepts that. */
-export async function sendList({ req, res, query }: Exchange, text: Buffer): Promise<void> {
+export async function sendList({ req, res, query }: HttpExchange, text: Buffer): Promise<void> {
   if (text.length <= (query.has('since') ? largestPlainChange : largestPlainBytes))
     return sendJsonText(res, 200, text);
   res.setHeader('Vary', 'Accept-Encoding');

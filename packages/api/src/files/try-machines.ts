@@ -5,11 +5,11 @@ import type { Machine } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { peerUnreachable } from '../http/peers.ts';
-import { shownMachine } from './holders.ts';
+import { peerUnreachableError } from '../http/peers.ts';
+import { formatMachineName } from './holders.ts';
 
 /** One operation on a tree, in two forms: for the local store, and for another machine's API. */
-export interface Question<T> {
+export interface TreeOperation<T> {
   readonly here: (store: TreeStore) => Promise<T>;
   readonly there: (client: ApiClient) => Promise<T>;
   /** Whether a failure may still be retried on another machine. By default it may. */
@@ -38,10 +38,10 @@ const passedCodes: ReadonlySet<string> = new Set([
  * @param none - is thrown if there is no machine to ask
  * @throws the first refusal, or else the error that the first machine is unreachable
  */
-export async function askInTurn<T>(
+export async function tryMachinesInOrder<T>(
   context: ApiContext & { readonly signal: AbortSignal },
   machines: readonly Machine[],
-  question: Question<T>,
+  question: TreeOperation<T>,
   none: unknown,
 ): Promise<T> {
   const { self, trees, signal } = context;
@@ -63,11 +63,11 @@ export async function askInTurn<T>(
 async function askPeer<T>(
   { peers }: ApiContext,
   machine: Machine,
-  ask: Question<T>['there'],
+  ask: TreeOperation<T>['there'],
 ): Promise<T> {
-  const name = `machine ${shownMachine(machine)}`;
+  const name = `machine ${formatMachineName(machine)}`;
   if (machine.apiUrl === null) {
-    throw peerUnreachable(
+    throw peerUnreachableError(
       `${name} has no TCP address: add one to its api.listen, or run this there`,
     );
   }
@@ -79,6 +79,6 @@ async function askPeer<T>(
       throw new HttpError(cause.status, cause.code, cause.message, { cause });
     }
     const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
-    throw peerUnreachable(`${name} ${what}: ${messageOf(cause)}`, cause);
+    throw peerUnreachableError(`${name} ${what}: ${messageOf(cause)}`, cause);
   }
 }

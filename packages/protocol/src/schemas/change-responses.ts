@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { reason, revision, silentSince } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
+import { reason, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
 
 export const failedChange = Type.Object(
   {
@@ -15,16 +15,16 @@ export const failedChange = Type.Object(
   { title: 'FailedChange' },
 );
 
-export const failedChangesAnswer = Type.Object(
+export const failedChangesResponse = Type.Object(
   { revision, changes: Type.Array(failedChange, { description: 'Sorted by name.' }), silentSince },
   { title: 'FailedChanges' },
 );
 
-export const retryAnswer = Type.Object(
+export const retryResponse = Type.Object(
   {
     revision,
-    result: words(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
-    number: Type.Optional(count({ description: 'For a project: its present revision.' })),
+    result: stringEnum(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
+    number: Type.Optional(unsignedInt({ description: 'For a project: its present revision.' })),
     units: Type.Array(Type.String(), { description: 'The launched units of the change. Sorted.' }),
     runAgain: Type.Array(Type.String(), {
       description: 'Failed jobs with `Once=yes` that run again. Sorted.',

@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import { totalUse } from './machine-use.ts';
+import { totalUsage } from './machine-usage.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
 const use = (unit: string, memoryBytes: number | null, cpuNs: number | null) => ({
@@ -30,7 +30,7 @@ test.each([
     { memoryBytes: 30, cpus: 0, tasks: 4 },
   ],
 ])('%s', (_situation, before, after, total) => {
-  expect(totalUse(before, after, 500)).toEqual(total);
+  expect(totalUsage(before, after, 500)).toEqual(total);
 });
 
 describe('GET /v1/machines/ID/use', () => {

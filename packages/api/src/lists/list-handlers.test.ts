@@ -1,7 +1,7 @@
 import type { Clock, UnitRegistry } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
-import type { Exchange } from '../http/exchange.ts';
-import { longList } from './answer-list.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { incrementalListHandler } from './list-handlers.ts';
 
 test('a long list is written once for a snapshot, also while the store is silent', async () => {
   const snapshot = { revision: 7, units: new Map() };
@@ -9,10 +9,15 @@ test('a long list is written once for a snapshot, also while the store is silent
   const view = { snapshot: () => snapshot, silentSince: () => silentSince };
   const units = { cluster: async () => view } as unknown as UnitRegistry;
   let renders = 0;
-  const answer = longList({ units, clock: {} as Clock }, 'units', rowKeys.units, ({ revision }) => {
-    renders += 1;
-    return { revision, units: [{ name: 'a}.service' }] };
-  });
+  const answer = incrementalListHandler(
+    { units, clock: {} as Clock },
+    'units',
+    rowKeys.units,
+    ({ revision }) => {
+      renders += 1;
+      return { revision, units: [{ name: 'a}.service' }] };
+    },
+  );
   const ask = async (): Promise<unknown> => {
     let length = 0;
     let text: Buffer = Buffer.alloc(0);
@@ -22,7 +27,7 @@ test('a long list is written once for a snapshot, also while the store is silent
       },
       end: (body: Buffer) => void (text = body),
     };
-    await answer({ res, query: new URLSearchParams() } as unknown as Exchange);
+    await answer({ res, query: new URLSearchParams() } as unknown as HttpExchange);
     expect(text).toHaveLength(length);
     return JSON.parse(text.toString());
   };

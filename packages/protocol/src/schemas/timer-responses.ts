@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
-import { machine, revision, silentSince } from './common-answers.ts';
-import { count, nullable } from './schema.ts';
-import type { Body } from './schema.ts';
+import { machine, revision, silentSince } from './common-responses.ts';
+import { unsignedInt, nullable } from './schema.ts';
+import type { BodyOf } from './schema.ts';
 
-const time = count({ description: 'In ms since the epoch.' });
+const time = unsignedInt({ description: 'In ms since the epoch.' });
 
 const run = Type.Object(
   {
@@ -17,7 +17,7 @@ const run = Type.Object(
   { description: 'The latest run of the unit that the timer starts, also one started by hand.' },
 );
 
-export const timersAnswer = Type.Object(
+export const timersResponse = Type.Object(
   {
     revision,
     timers: Type.Array(
@@ -36,4 +36,4 @@ export const timersAnswer = Type.Object(
   { title: 'Timers' },
 );
 
-export type TimersBody = Body<typeof timersAnswer>;
+export type TimersBody = BodyOf<typeof timersResponse>;

@@ -1,5 +1,5 @@
 import { fakePeers } from '../testing/fake-peers.ts';
-import { confinedContext } from './confined-context.ts';
+import { projectScopedContext } from './project-scoped-context.ts';
 import { getFromPeer } from './peers.ts';
 
 const tell = (...words: unknown[]): never => {
@@ -12,12 +12,12 @@ const context = {
 const query = new URLSearchParams('confined=blog');
 
 test("a deployer's project goes to the other machine, whatever its query says", async () => {
-  const confined = confinedContext(context, { caller: { project: 'shop' }, query });
+  const confined = projectScopedContext(context, { caller: { project: 'shop' }, query });
   const call = { machine: 'm1', apiUrl: 'url', path: '/a?lines=1&confined=blog' };
   await expect(getFromPeer(confined, call)).rejects.toThrow(/a\?lines=1&confined=shop$/);
 });
 
 test('that machine asks its host about the project', () => {
-  const { inspector } = confinedContext(context, { caller: {}, query });
+  const { inspector } = projectScopedContext(context, { caller: {}, query });
   expect(() => inspector.status('blog-a.service')).toThrow('blog-a.service blog');
 });

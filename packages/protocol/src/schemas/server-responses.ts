@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { serverOccupations, strayReasons } from '@muster/core/recovery';
-import { machine, reason } from './common-answers.ts';
-import { count, nullable, words } from './schema.ts';
+import { machine, reason } from './common-responses.ts';
+import { unsignedInt, nullable, stringEnum } from './schema.ts';
 
 const time = (description: string) =>
   nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
@@ -16,9 +16,9 @@ const report = Type.Object(
       Type.Object({
         version: Type.String(),
         isLearner: Type.Boolean(),
-        databaseBytes: count({ description: 'The size of the file.' }),
-        usedBytes: count({ description: 'The part of it that holds data.' }),
-        quotaBytes: count(),
+        databaseBytes: unsignedInt({ description: 'The size of the file.' }),
+        usedBytes: unsignedInt({ description: 'The part of it that holds data.' }),
+        quotaBytes: unsignedInt(),
       }),
       { description: 'null: its etcd does not answer it, or it runs none.' },
     ),
@@ -37,7 +37,7 @@ const report = Type.Object(
     due: Type.Optional(
       Type.Object(
         {
-          work: words(['restart', 'defragment']),
+          work: stringEnum(['restart', 'defragment']),
           problem: Type.Optional(reason),
           isForAlarm: Type.Optional(Type.Literal(true, { description: 'It frees a full etcd.' })),
         },
@@ -45,7 +45,7 @@ const report = Type.Object(
       ),
     ),
     strays: Type.Optional(
-      Type.Array(Type.Object({ reason: words(strayReasons), address: Type.String() }), {
+      Type.Array(Type.Object({ reason: stringEnum(strayReasons), address: Type.String() }), {
         description: 'Machines of the cluster that answer it, but do not follow its store.',
       }),
     ),
@@ -65,26 +65,28 @@ const server = Type.Object(
         answers: Type.Boolean(),
         hasLeader: Type.Boolean(),
         version: nullable(Type.String()),
-        databaseBytes: nullable(count()),
+        databaseBytes: nullable(unsignedInt()),
       }),
       { description: 'Its member of etcd, as the asked machine sees it. null: it has none.' },
     ),
     health: nullable(report, { description: 'null: its musterd does not report.' }),
-    busy: Type.Optional(words(serverOccupations, { description: 'Why it need not answer now.' })),
+    busy: Type.Optional(
+      stringEnum(serverOccupations, { description: 'Why it need not answer now.' }),
+    ),
   },
   { title: 'Server' },
 );
 
 export const votes = Type.Object(
   {
-    voters: count(),
-    answering: count({ description: 'The voters that answer, and are not cut off.' }),
+    voters: unsignedInt(),
+    answering: unsignedInt({ description: 'The voters that answer, and are not cut off.' }),
     hasLeader: Type.Boolean({ description: 'false: etcd takes no reads and writes.' }),
   },
   { title: 'Votes' },
 );
 
-export const serversAnswer = Type.Object(
+export const serversResponse = Type.Object(
   {
     isManaged: Type.Boolean({ description: 'false: the operator runs etcd.' }),
     votes,
@@ -93,13 +95,13 @@ export const serversAnswer = Type.Object(
   { title: 'Servers' },
 );
 
-export const maintenanceAnswer = Type.Object(
+export const etcdMaintenanceResponse = Type.Object(
   {
     next: nullable(
       Type.Object({
         machine,
-        work: words(['restart', 'defragment']),
-        state: words(['due', 'working', 'unconfirmed', 'blocked', 'failed'], {
+        work: stringEnum(['restart', 'defragment']),
+        state: stringEnum(['due', 'working', 'unconfirmed', 'blocked', 'failed'], {
           description: '`unconfirmed` and `failed` wait for a POST.',
         }),
         why: nullable(reason),
