@@ -107,8 +107,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
   const answer = async (req: IncomingMessage, res: ServerResponse): Promise<void> => {
     const { method = '' } = req;
     const { path, search } = splitPathAndQuery(req.url ?? '');
-    // A certificate that is not valid yet, from a server whose clock was ahead, can only be
-    // renewed.
+    // A certificate that is not valid yet, because of clock skew, can only be renewed.
     let caller = callerOf(req, access?.role ?? null, path === '/v1/renew' ? ca : null);
     const from = req.socket.remoteAddress ?? 'socket';
     res.setHeader('Server', `musterd/${self.version}`);

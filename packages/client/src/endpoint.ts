@@ -19,9 +19,7 @@ export class BadEndpointError extends Error {
   override readonly name = 'BadEndpointError';
 }
 
-/**
- * The API was not reached, or the connection broke. The request may still have been carried out.
- */
+/** The API was not reached, or the connection broke. The request may still have had effect. */
 export class UnreachableError extends Error {
   override readonly name = 'UnreachableError';
 }

@@ -11,9 +11,7 @@ interface Connection extends Duplex {
   readonly ref: () => unknown;
 }
 
-/**
- * Connects to an endpoint by other means than a socket of this machine, for example through ssh.
- */
+/** Connects to an endpoint by other means than a local socket, for example through ssh. */
 export interface Dialer {
   /** Describes the route in messages, for example `through admin@bastion`. */
   readonly via: string;

@@ -117,9 +117,7 @@ function checkCopy(asked: Asked, name: string): void {
   forbid(`a deployer can ask only the machines that have or had unit ${quoted(name)}`);
 }
 
-/**
- * A run uses the machine's unit file, which may predate the limits after a restore or an absence.
- */
+/** A run uses the machine's unit file, which can predate the limits, as after a restore. */
 function checkRun(asked: Asked): void {
   const {
     snapshot,

@@ -104,9 +104,7 @@ function scopeOf(
   };
 }
 
-/**
- * Restarts the failed copies machine by machine, which needs no turn and leaves `rolling` as is.
- */
+/** Restarts the failed copies by machine, which needs no turn and leaves `rolling` as is. */
 function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitWrite | null {
   const { name, hash, modRevision } = unit;
   const holders = holderAssignmentsOf(snapshot, unit.name);

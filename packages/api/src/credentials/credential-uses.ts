@@ -23,9 +23,7 @@ export function copiesUsingCredential(snapshot: ClusterSnapshot, credential: str
     );
 }
 
-/**
- * Whether all health checks pass with the current value, so a failure can be blamed on a new one.
- */
+/** Whether all health checks pass now, so that a failure can be blamed on a new value. */
 export function canTrialNewCredential(snapshot: ClusterSnapshot, credential: string): boolean {
   const checked = copiesUsingCredential(snapshot, credential).filter(
     ({ unit, hash, machine, desiredState }) =>
@@ -72,9 +70,7 @@ export function unitsByCredential(
   return users;
 }
 
-/**
- * Warns of each unset credential that a unit needs, and if its credentials are too large in total.
- */
+/** Warns if a credential that a unit needs is unset, or if they are too large in total. */
 export function unitCredentialWarnings(
   { credentials }: ClusterSnapshot,
   unit: string,

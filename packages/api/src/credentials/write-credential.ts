@@ -23,9 +23,7 @@ export interface SetCredentialRequest extends Pick<
   readonly keepsPrevious: boolean;
 }
 
-/**
- * Stores a value. Setting the same value again restarts nothing, so a job may do so at each run.
- */
+/** Stores a value. Setting the same value again restarts nothing, so jobs may repeat it. */
 export async function setCredential(
   registry: UnitRegistry,
   write: SetCredentialRequest,

@@ -97,9 +97,7 @@ interface EventOutputOptions extends Pick<EventsRequest, 'isWanted'> {
   readonly position: EventCursor;
 }
 
-/**
- * Writes events to one client, no faster than it reads them. Sends keep-alives when there are none.
- */
+/** Writes events to one client at its reading speed, and keep-alives when there are none. */
 class EventOutput {
   readonly #res: ServerResponse;
   readonly #options: EventOutputOptions;

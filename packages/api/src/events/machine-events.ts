@@ -83,9 +83,7 @@ function describeMemory({ capacity }: Machine): string {
   return `${Math.round(capacity.memoryBytes / 1024 ** 2)} MiB`;
 }
 
-/**
- * Describes the capacity left for units. Returns null for an older musterd, which reserves none.
- */
+/** Describes the capacity left for units. Null for an older musterd, which reserves none. */
 function describeAllocatable({ capacity }: Machine): string | null {
   if (capacity.reserved === undefined) return null;
   const { memory, cpu, disk, tasks } = allocatableOf(capacity);

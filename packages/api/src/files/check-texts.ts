@@ -85,9 +85,7 @@ export async function pinTrees(units: UnitRegistry, texts: readonly NewUnitFile[
   );
 }
 
-/**
- * Makes a write fail if its file, stored by `pinTrees`, has been collected with its trees since.
- */
+/** Makes a write fail if its file and trees were garbage-collected after `pinTrees`. */
 export function requirePinnedTrees(write: UnitWrite): UnitWrite {
   return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }

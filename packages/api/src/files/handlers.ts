@@ -203,9 +203,7 @@ class FileStreams {
   readonly #byWorker = new Map<string, StreamLimit>();
   readonly #toDeployers = new StreamLimit(maxStreams / 2, 'streams of files to deployers', 'busy');
 
-  /**
-   * Applies the lower limit for deployers, which also counts streams relayed from other machines.
-   */
+  /** Applies the lower limit for deployers, which also counts relayed streams. */
   admit({ role }: Caller, request: () => Promise<void>): Promise<void> {
     return role === 'deployer' ? this.#toDeployers.run(request) : request();
   }

@@ -33,10 +33,7 @@ export function decideFleetMetadataPatch(ops: readonly MetadataOpBody[]): Metada
   return { type: 'patches', patches };
 }
 
-/**
- * Returns null for an invalid path. Metadata of an impossible machine id would stay in etcd for
- * ever.
- */
+/** Returns null for an invalid path. Metadata of an invalid id would stay in etcd for ever. */
 function targetOf(path: string): { machine: string; key: string } | null {
   const [root, machine = '', metadata, key = '', ...more] = path.split('/');
   const isTarget = root === '' && metadata === 'metadata' && more.length === 0;

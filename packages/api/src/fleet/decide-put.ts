@@ -16,9 +16,7 @@ import { noPlacements } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
 import type { FleetPutBody } from './read-body.ts';
 
-/**
- * A PUT request with a valid unit name, checked as far as that is possible without data from etcd.
- */
+/** A PUT request with a valid unit name, checked as far as possible without etcd. */
 export interface FleetPutRequest {
   readonly name: string;
   /** The unit file, or null if the request contains none. */

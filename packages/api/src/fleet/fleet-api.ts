@@ -57,9 +57,7 @@ interface ListingKind {
   readonly rows: (snapshot: ClusterSnapshot) => readonly ListingRow[];
 }
 
-/**
- * A unit file has at most 512 KiB, but in JSON each of its lines repeats the name of the section.
- */
+/** A unit file has at most 512 KiB, but in JSON each line repeats the section's name. */
 const maxBodyBytes = 8 * 1024 * 1024;
 
 /**

@@ -20,9 +20,7 @@ export interface TlsMaterial {
   readonly key: string;
 }
 
-/**
- * Returns a client for another machine's API. Its requests for trees use only that machine's disk.
- */
+/** Returns a client for another machine's API. Its tree requests are never forwarded. */
 export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
 export interface PeerContext {

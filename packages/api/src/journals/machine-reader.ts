@@ -26,9 +26,7 @@ export interface JournalReadContext {
 export class MachineJournalReader {
   readonly machine: string;
   readonly #reading: JournalReadContext;
-  /**
-   * When each unit left the machine. Destroyed units remain, because their last lines come late.
-   */
+  /** When each unit left the machine. Destroyed units stay, as their last lines come late. */
   readonly #stays = new Map<string, number | null>();
   #position: JournalPosition | null;
   #attempt = new AbortController();
@@ -98,8 +96,7 @@ export class MachineJournalReader {
       if (this.#position === null) yield this.#moveTo(start());
       yield this.#pass(sized);
     }
-    // Do not follow from an old entry: a unit added later would bring the lines of its earlier
-    // runs.
+    // Do not follow from an old entry, or a unit added later would bring its old lines.
     const reached = this.#position ?? start();
     const position = (reached.followed.last?.at ?? 0) < reached.from ? start() : reached;
     yield this.#moveTo(position);

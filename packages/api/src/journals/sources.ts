@@ -13,10 +13,7 @@ import { HttpError } from '../http/http-error.ts';
 export const maxMergedJournals = 50;
 const askedForMs = 7 * 24 * 3600_000;
 
-/**
- * Maps units to the time at which they left a machine, in ms since the epoch, or null if still
- * there.
- */
+/** When each unit left a machine, in ms since the epoch. Null if it is still there. */
 export type UnitDepartureTimes = ReadonlyMap<string, number | null>;
 
 type Records = Pick<ClusterSnapshot, 'units' | 'placements' | 'states'>;

@@ -20,9 +20,7 @@ const reservedPorts: readonly (readonly [PortSpan, string])[] = [
   [autoPorts, 'Ports=auto outside of confined projects'],
 ];
 
-/**
- * `route-` is the prefix of the proxy's credentials. The others are systemd's slices or folders.
- */
+/** `route-` prefixes the proxy's credentials. The others are systemd's slices or folders. */
 const reservedProjects = /^(?:route|system|user|machine|init|dbus)$/;
 
 /** Returns the limits after a request. Pure. @throws {InvalidInputError} */

@@ -24,10 +24,7 @@ export function setLimits(
   });
 }
 
-/**
- * Refuses if there are deployers. One added concurrently is harmless: it cannot apply without
- * limits.
- */
+/** Refuses if the project has deployers. One that is added concurrently cannot apply anyway. */
 export async function removeLimits(
   { units, clock }: WriteContext,
   project: string,

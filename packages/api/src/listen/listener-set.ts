@@ -211,8 +211,7 @@ export class ListenerSet {
       this.#httpServer.emit('connection', socket);
       return;
     }
-    // TLS has its own message for the end of the client's data. A half-open TCP connection is not
-    // needed.
+    // TLS signals the end of the client's data itself, so TCP need not stay half-open.
     socket.allowHalfOpen = false;
     this.#httpsServer?.emit('connection', socket);
   }
@@ -225,9 +224,7 @@ export class ListenerSet {
   }
 }
 
-/**
- * One change of the listeners in progress. `undo` restores the previous listeners after a failure.
- */
+/** A change of the listeners in progress. `undo` restores the old ones after a failure. */
 class Change {
   /** The listeners after the change. Inherited sockets come last. */
   listeners: Listeners = new Map();
@@ -362,9 +359,7 @@ function prepareServer<T extends HttpServer | HttpsServer>(server: T, handle: Re
   return Object.assign(server, { httpAllowHalfOpen: true });
 }
 
-/**
- * Closes the connection after this response, because the server will not answer another request.
- */
+/** Closes the connection after this response, because the server takes no more requests. */
 function endConnectionAfter(res: ServerResponse): void {
   const { socket } = res;
   if (res.headersSent) res.once('finish', () => socket?.end(() => socket.destroy()));

@@ -39,9 +39,7 @@ export interface ListenerOptions {
   readonly onError: (error: Error) => void;
 }
 
-/**
- * One listening socket and the connections that it has accepted. It does not know their protocol.
- */
+/** One listening socket and the connections that it has accepted, whatever their protocol. */
 export class Listener {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();

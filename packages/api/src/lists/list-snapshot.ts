@@ -5,9 +5,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { viewCatchUpMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 
-/**
- * Returns the snapshot for a list, after the waits that `afterRevision` and `newerThan` ask for.
- */
+/** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */
 export async function snapshotForRequest(
   { query, signal }: HttpExchange,
   { units, clock }: { readonly units: UnitRegistry; readonly clock: Clock },

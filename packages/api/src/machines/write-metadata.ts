@@ -12,9 +12,7 @@ export interface WrittenMetadata {
   readonly revision: Revision;
 }
 
-/**
- * Size as JSON. One etcd record has all metadata of a machine, and etcd accepts at most 1.5 MiB.
- */
+/** The limit for a machine's metadata as JSON. It is one record, and etcd allows 1.5 MiB. */
 const maxMetadataBytes = 256 * 1024;
 
 /**

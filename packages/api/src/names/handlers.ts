@@ -35,9 +35,7 @@ function renderNames(snapshot: ClusterSnapshot): NamesBody {
   return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
 }
 
-/**
- * Lists the scrape targets by copy, not by group name, so that Prometheus sees one that is down.
- */
+/** Lists the scrape targets by copy, not by group, so that Prometheus sees one that is down. */
 function renderTargets(snapshot: ClusterSnapshot): PrometheusTargetsBody {
   const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
   return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {

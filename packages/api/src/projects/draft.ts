@@ -38,9 +38,7 @@ export interface RevisionDraft extends DueUnits {
   readonly predecessors: ReadonlySet<string>;
 }
 
-/**
- * Computes the next revision without writing. Like the snapshot, it is valid until the next await.
- */
+/** Computes the next revision without writing. The result is valid until the next await. */
 export function draftRevision(
   snapshot: ClusterSnapshot,
   name: string,

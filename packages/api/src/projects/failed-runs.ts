@@ -69,9 +69,7 @@ function storedFailure(
   return (unit && holdingFailure(snapshot, unit)) ?? failureOfFile(change, wanted?.hash ?? '');
 }
 
-/**
- * Returns the progress of a unit's rollback, or null. For a global unit the slowest copy counts.
- */
+/** Returns the progress of a unit's rollback, or null. Its slowest copy decides. */
 function rollbackOf(
   snapshot: ClusterSnapshot,
   unit: Unit,

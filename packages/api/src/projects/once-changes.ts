@@ -37,9 +37,7 @@ export function withOnceNotes(
   });
 }
 
-/**
- * Finds a dropped job that has run the same content, other than an instance of the same template.
- */
+/** Finds a dropped job that ran the same content and is no instance of the same template. */
 function formerName(
   { snapshot, next }: RevisionDraft,
   unit: string,

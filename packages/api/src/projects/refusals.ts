@@ -84,9 +84,7 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): 
     : `a new unit takes over the data of ${predecessor}, but ${problem}`;
 }
 
-/**
- * Refuses to end a unit for its renamed replacement if the machine with the data cannot run that.
- */
+/** Refuses to rename a sticky unit if the machine with its data cannot run the new one. */
 function strandedHeirs(
   { snapshot, homes, destroyed }: RevisionDraft,
   { units }: Preview,
@@ -143,9 +141,7 @@ function foreignUnits({
   return sentences;
 }
 
-/**
- * Refuses a handover step that exceeds `MaxUnavailable=`, because the leader would never make it.
- */
+/** Refuses a handover step that exceeds `MaxUnavailable=`, which the leader would never make. */
 function beyondBudget(
   { snapshot, next, wanted }: RevisionDraft,
   { handovers }: RolloutForecast,

@@ -137,9 +137,7 @@ function written(
   };
 }
 
-/**
- * Returns the files that the copies run. After a restore or an unfinished rollout they may be old.
- */
+/** Returns the files that the copies run, which may be old after a restore or failed rollout. */
 function hashesInUse({ snapshot }: RevisionDraft, { name, hash }: Unit): string[] {
   const kept = keptCopiesOf(snapshot, name);
   const copies = kept.length > 0 ? kept : [...(snapshot.assignments.get(name)?.values() ?? [])];

@@ -249,9 +249,7 @@ export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
     }));
 }
 
-/**
- * Prefers the URL in the machine's own record. The leader's record has the URL from the election.
- */
+/** Prefers the URL in the machine's record, which is newer than the one from the election. */
 function renderLeader(
   { machine, apiUrl }: Leader,
   { machines }: ClusterSnapshot,

@@ -125,9 +125,7 @@ function belongsTo({ project, unit, source }: HostUse): string {
   return `belongs to ${owner} (${unit}): remove its routes there first, or put all its units into one project`;
 }
 
-/**
- * Refuses a second proxy. A rename is allowed, because the old unit keeps its ports until it ends.
- */
+/** Refuses a second proxy. A rename is safe: the old unit keeps its ports until it ends. */
 function secondProxy(
   snapshot: ClusterSnapshot,
   change: RoutingChange,

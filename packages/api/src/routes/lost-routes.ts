@@ -5,10 +5,7 @@ import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { UnitToStore, RoutingChange } from './routing-change.ts';
 
-/**
- * Returns warnings, by unit, about the routes, the proxy and the access rules that a change
- * removes.
- */
+/** Warns, by unit, of the routes, the proxy and the access rules that a change removes. */
 export function lostRouteWarnings(
   snapshot: ClusterSnapshot,
   change: RoutingChange,

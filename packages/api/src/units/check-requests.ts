@@ -73,9 +73,7 @@ function count(total: OptionTotal, parsed: Parsed | UnitFileSyntaxError): void {
 
 const plainUnitOptions = new Set(['Description', 'Documentation', 'After', 'Before', 'Wants']);
 
-/**
- * Returns a cache key shared by all names that cannot affect the check, or else the name itself.
- */
+/** Returns a cache key shared by all names that cannot affect the check, or else the name. */
 function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string {
   if (parsed instanceof UnitFileSyntaxError) return name;
   const { type, isTemplate } = parseUnitName(name);

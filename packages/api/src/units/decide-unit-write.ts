@@ -67,9 +67,7 @@ export interface UnitWriteContext {
   readonly template: UnitContent | null;
   /** The project of the stored template. A new instance belongs to it, too. */
   readonly templateProject?: Unit['project'];
-  /**
-   * Where the unit runs now; `nowhere` if the request does not depend on it (`needsPlacements`).
-   */
+  /** Where the unit runs now. It is `noPlacements` unless `needsPlacements` is true. */
   readonly placements: UnitPlacements;
   /** The records of rolling changes, by `Change.name`. */
   readonly changes: ReadonlyMap<string, Change>;
@@ -288,9 +286,7 @@ function nextTarget(
   return target(desiredState, countOnMachines('starts', unit, { machines, kept }));
 }
 
-/**
- * Whether the request stops the unit. A stop increments `Unit.restarts`, whose comment says why.
- */
+/** Whether the request stops the unit. A stop increments `Unit.restarts`; see there. */
 function hasToStop(
   unit: Unit,
   { desiredState, stop }: { readonly desiredState: DesiredState; readonly stop: boolean },

@@ -92,8 +92,7 @@ export class RollingFailureDetector {
     const now = waitOutcome(this.#subjectOf(failure.unit), launched);
     if (wayBack === 'none' && now.type !== 'failed' && this.#isTriedAgain(failure))
       return { type: 'pending', why: `${failure.unit} has to be up first` };
-    // Use the live reason if possible, so that it does not change when the leader stores the
-    // failure.
+    // Prefer the live reason, so that the text stays the same when the failure is stored.
     const isPresent = wayBack === 'none' && now.type === 'failed' && failure.code === 'failed';
     const reason = `${isPresent ? now.reason : failure.reason}${wayBackPhrases[wayBack]}`;
     if (name === failure.unit) return { type: 'failed', machine: failure.machine, reason };

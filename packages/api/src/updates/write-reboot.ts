@@ -77,7 +77,6 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
   // A new `since` makes a machine that failed to reboot try again.
   if (before.state !== 'checking')
     return { ...kept, origin, since: before.problem === undefined ? before.since : since };
-  // The machine keeps its reboot slot, and its health is still compared with that before the
-  // update.
+  // The machine keeps its reboot slot, and the health baseline from before the update.
   return { ...kept, origin, since, bootId, state: 'draining', units: 0, isRepeated: true };
 }

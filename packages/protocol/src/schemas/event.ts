@@ -147,9 +147,7 @@ type EventDetails =
       readonly details: RecordTransition<MachineFacts>;
     }
   | {
-      /**
-       * The metadata that operators have set. null hides a key of the machine's own configuration.
-       */
+      /** The metadata that operators have set. Null hides a key of the machine's config. */
       readonly type: 'metadata-changed';
       readonly details: RecordTransition<MachineSettings['metadata']>;
     }
