@@ -12,7 +12,7 @@ import { createRoutes } from './handlers.ts';
 import type { RoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
-import { sendError, httpStatusOfError } from './http/exchange.ts';
+import { httpStatusOfError, sendError } from './http/exchange.ts';
 import type { Forwarder } from './http/forwarder.ts';
 import { HttpError } from './http/http-error.ts';
 import { createPeers } from './http/peers.ts';

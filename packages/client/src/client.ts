@@ -44,7 +44,7 @@ import { createGetRelay } from './relay.ts';
 import { restoreClient } from './restore-client.ts';
 import { runClient } from './run-client.ts';
 import { storeClient } from './store-client.ts';
-import { sendRequest, createTransport, getViaLocalSocket } from './transport.ts';
+import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpCall, TransportOptions } from './transport.ts';
 import { treeClient } from './tree-client.ts';
 

@@ -1,8 +1,8 @@
 import type {
-  RestoreAcceptedBody,
   AcceptRestoreRequest,
-  KeptFilesBody,
   KeptCopiesReleasedBody,
+  KeptFilesBody,
+  RestoreAcceptedBody,
   RestoreBody,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';

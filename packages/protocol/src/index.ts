@@ -39,8 +39,8 @@ export type {
 } from './journal.ts';
 export { formatSse, parseSse, sseComment, sseRetry } from './sse.ts';
 export type { ServerSentEvent } from './sse.ts';
-export { shortHash, shortMachineId, recordTransition } from './schemas/transition.ts';
-export { longPollTimeoutMs, ListCopy, rowKeys } from './list-changes.ts';
+export { recordTransition, shortHash, shortMachineId } from './schemas/transition.ts';
+export { ListCopy, longPollTimeoutMs, rowKeys } from './list-changes.ts';
 export type {
   CredentialListBody,
   CredentialValueBody,
@@ -54,8 +54,8 @@ export type { TimersBody } from './schemas/timer-responses.ts';
 export type { TreeBody, TreesBody, TreeStoredBody } from './schemas/tree-schemas.ts';
 export type {
   GroupPatch,
-  UpdateGroupWrittenBody,
   RebootBegunBody,
+  UpdateGroupWrittenBody,
   UpdatesBody,
 } from './schemas/update-schemas.ts';
 

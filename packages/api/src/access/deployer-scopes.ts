@@ -12,14 +12,14 @@ import { peekJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { readDestroyRequest, readUnitsRequest } from '../v1/read-request.ts';
 import {
-  snapshotWithProjectLimits,
   isFileConfinedToProject,
+  noLimitsError,
   projectOwnsUnitName,
+  snapshotWithProjectLimits,
   treeDigestsOfProject,
   wasUnitOnMachine,
-  noLimitsError,
 } from './deployer-rights.ts';
-import { DeployerWriteBudgets, bytesChargedPerRecord } from './hourly-budgets.ts';
+import { bytesChargedPerRecord, DeployerWriteBudgets } from './hourly-budgets.ts';
 
 interface Asked extends Pick<HttpExchange, 'params' | 'query'> {
   readonly snapshot: ClusterSnapshot;

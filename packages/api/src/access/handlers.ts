@@ -11,13 +11,12 @@ import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { workerRefusalMessage } from '../http/permission.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { checkBody, readValidJson } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { snapshotWithProjectLimits } from './deployer-rights.ts';
-import { handleJoin, JoinRateLimiter, handleCertificateRenewal } from './join.ts';
+import { handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
 import type { accessOperations } from './operations.ts';
 import { revokeCertificates } from './revoke.ts';
 
@@ -90,7 +89,7 @@ async function postToken(
   access: ClusterAccess,
   origin: TimedOrigin,
 ): Promise<NewTokenBody> {
-  const request = checkBody(schemas.tokenRequest, await readJson(exchange));
+  const request = await readValidJson(exchange, schemas.tokenRequest);
   const { role, project, name = null, validSeconds } = request;
   if (
     role === 'deployer' &&

@@ -21,7 +21,7 @@ import { readJson } from '../http/request-body.ts';
 import { checkBody } from '../v1/check-body.ts';
 import { serverUrls } from './cluster-access.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { validateJoinRequest, decideJoin, maxClockSkewMs } from './decide-join.ts';
+import { decideJoin, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
 import { revokeEtcdAccess, updateIdentityRecord } from './revoke.ts';
 
 interface JoinContext {

@@ -2,7 +2,7 @@ import { nextAfterStop, templateOf } from '@muster/core';
 import type { Change, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
 import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
 import { viewCatchUpMs } from '../http/retry.ts';
-import { storedFailureOfUnitFile, getsLastGoodFile } from './failed-file.ts';
+import { getsLastGoodFile, storedFailureOfUnitFile } from './failed-file.ts';
 
 type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
 

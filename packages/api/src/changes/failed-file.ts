@@ -5,11 +5,11 @@ import {
   fileWithoutCopy,
   heldFile,
   holdingFailure,
-  isHolder,
   knowsFeature,
   storedFacts,
 } from '@muster/core';
-import type { Assignment, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
+import type { ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 
 type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 
@@ -60,10 +60,6 @@ export function unitsRolledBackByMove(
   if (snapshot.changes.size === 0 || !leaderSupportsChangeRecords(snapshot)) return {};
   const getGoodFile = [...names].filter(changes).sort();
   return getGoodFile.length === 0 ? {} : { getGoodFile };
-}
-
-export function holderAssignmentsOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
-  return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
 }
 
 /** Whether the leader supports the records of rolling changes. An older one lets them go stale. */

@@ -1,12 +1,10 @@
-import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody } from '../v1/check-body.ts';
-import { readUnitName } from '../v1/read-request.ts';
+import { projectInPath, unitNameInPath } from '../v1/read-request.ts';
 import { renderFailedChanges } from './change-notes.ts';
 import type { changeOperations } from './operations.ts';
 import type { RetryTarget } from './plan-retry.ts';
@@ -20,13 +18,10 @@ export function changeHandlers(context: ApiContext): HandlersOf<typeof changeOpe
   return {
     '/v1/failed-changes': { GET: snapshotHandler(context, renderFailedChanges) },
     '/v1/units/{name}/retry': {
-      POST: (exchange) => retry(exchange, { unit: readUnitName(exchange.params['name'] ?? '') }),
+      POST: (exchange) => retry(exchange, { unit: unitNameInPath(exchange) }),
     },
     '/v1/projects/{project}/retry': {
-      POST: (exchange) => {
-        const name = exchange.params['project'];
-        return retry(exchange, { project: checkBody(projectName, name, 'the name of a project') });
-      },
+      POST: (exchange) => retry(exchange, { project: projectInPath(exchange) }),
     },
   };
 }

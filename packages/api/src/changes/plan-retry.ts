@@ -25,8 +25,7 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { isStateForAssignment } from '../render/current-state.ts';
-import { holderAssignmentsOf } from './failed-file.ts';
+import { holderAssignmentsOf, isStateForAssignment } from '../render/current-state.ts';
 
 /** What to retry. An instance selects the change of its whole template. */
 export type RetryTarget = { readonly project: string } | { readonly unit: string };

@@ -2,7 +2,7 @@ import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@
 import type { RetryBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs, conflictPauseMs, retryOnConflict } from '../http/retry.ts';
+import { conflictPauseMs, retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
 import { planRetry } from './plan-retry.ts';
 import type { RetryPlan, RetryTarget } from './plan-retry.ts';
 

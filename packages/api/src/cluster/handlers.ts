@@ -1,16 +1,16 @@
 import { StoreUnavailableError } from '@muster/core';
 import { countVotes, lacksMajority, votesPhrase } from '@muster/core/recovery';
 import type { RebalancePlanBody, RebalanceStatusBody } from '@muster/protocol';
+import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
 import { renderRebalance } from '../render/policy.ts';
 import { renderCluster } from '../render/render.ts';
 import { renderRollingChanges } from '../render/rolling-changes.ts';
-import { readPolicyRequest, readRebalanceRequest } from '../v1/read-request.ts';
+import { readValidJson } from '../v1/check-body.ts';
 import type { clusterOperations } from './operations.ts';
 import { writePolicy } from './write-policy.ts';
 import { beginRebalance, stopRebalance } from './write-rebalance.ts';
@@ -28,7 +28,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
         await summary(exchange);
       },
       PATCH: async (exchange) => {
-        const patch = readPolicyRequest(await readJson(exchange));
+        const patch = await readValidJson(exchange, policyPatch);
         sendJson(exchange.res, 200, await writePolicy(writeContextOf(exchange, context), patch));
       },
     },
@@ -37,7 +37,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
         return { revision: s.revision, rebalance: renderRebalance(s) };
       }),
       POST: async (exchange) => {
-        const request = readRebalanceRequest(await readJson(exchange));
+        const request = await readValidJson(exchange, rebalanceRequest);
         const body = await beginRebalance(writeContextOf(exchange, context), request);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },

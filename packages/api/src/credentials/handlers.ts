@@ -11,20 +11,19 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { readJson } from '../http/request-body.ts';
 import { viewCatchUpMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody, readSecretBody } from '../v1/check-body.ts';
+import { checkBody, readSecretBody, readValidJson } from '../v1/check-body.ts';
 import { mayFetchCredential } from './credential-uses.ts';
 import { assertCredentialUsedOnlyByProject, setCredentialAsDeployer } from './deployer-writes.ts';
 import type { credentialOperations } from './operations.ts';
 import { normalizeCredentialValue } from './proxy-values.ts';
-import { renderCredentials, renderCredentialRestarts } from './render-credentials.ts';
+import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
 import { renderProxyCredentialStatus } from './render-proxy-status.ts';
 import {
-  discardPreviousCredential,
   credentialNotSetError,
+  discardPreviousCredential,
   removeCredential,
   setCredential,
   undoCredential,
@@ -66,7 +65,7 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
     '/v1/credentials/{credential}/undo': {
       POST: async (exchange) => {
         const { origin } = writeContextOf(exchange, context);
-        const { force = false } = checkBody(undoCredentialRequest, await readJson(exchange));
+        const { force = false } = await readValidJson(exchange, undoCredentialRequest);
         const undo = { name: await ownName(exchange), origin, isForced: force };
         sendJson(exchange.res, 200, await undoCredential(units, undo, exchange.budget));
       },

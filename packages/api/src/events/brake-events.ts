@@ -1,4 +1,4 @@
-import { shortMachineId, recordTransition } from '@muster/protocol';
+import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';

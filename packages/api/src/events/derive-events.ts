@@ -14,7 +14,7 @@ import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent, restoreEvent } from './policy-events.ts';
 import { projectEvent, projectRevisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
-import { assignmentEvent, runEvent, unitStateEvent, unitEvent } from './unit-events.ts';
+import { assignmentEvent, runEvent, unitEvent, unitStateEvent } from './unit-events.ts';
 import type { TransactionContext } from './unit-events.ts';
 import { updateGroupEvent } from './update-events.ts';
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shortMachineId, recordTransition } from '@muster/protocol';
+import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 

@@ -1,6 +1,6 @@
 import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine } from '@muster/core';
-import { shortMachineId, recordTransition } from '@muster/protocol';
+import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent, MachineFacts } from '@muster/protocol';
 import { rolePhrase } from '@muster/trust';
 import { emptyEventFields } from './event-parts.ts';

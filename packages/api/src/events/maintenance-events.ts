@@ -1,4 +1,4 @@
-import { shortMachineId, recordTransition } from '@muster/protocol';
+import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent, MaintenanceEventType } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 

@@ -7,7 +7,7 @@ import {
   printable,
 } from '@muster/core';
 import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
-import { shortHash, shortMachineId, recordTransition } from '@muster/protocol';
+import { recordTransition, shortHash, shortMachineId } from '@muster/protocol';
 import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 

@@ -20,10 +20,10 @@ import { machinesWithTree, receiversOf } from './holders.ts';
 import { awaitKeepers, keepTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
-  scopeDownloadKeysToProject,
   renderProjectTrees,
   renderTree,
   renderTrees,
+  scopeDownloadKeysToProject,
 } from './render-trees.ts';
 
 /** One request about the content of a tree. */

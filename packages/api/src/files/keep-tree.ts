@@ -7,11 +7,11 @@ import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpMs } from '../http/retry.ts';
 import {
+  formatMachineName,
+  keepersWithTree,
   machineHasTree,
   machinesWithTree,
-  keepersWithTree,
   presentKeepers,
-  formatMachineName,
 } from './holders.ts';
 
 export type KeepTreeContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {

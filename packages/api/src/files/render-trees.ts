@@ -4,7 +4,7 @@ import { mayHaveTrees } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import type { TreeBody, TreesBody } from '@muster/protocol';
 import { projectOwnsUnitName, treeDigestsOfProject } from '../access/deployer-rights.ts';
-import { machinesWithTree, isKeeper, isTreeOnKeeper, keepersWithTree } from './holders.ts';
+import { isKeeper, isTreeOnKeeper, keepersWithTree, machinesWithTree } from './holders.ts';
 
 type Use = TreesBody['trees'][number]['usedBy'][number];
 

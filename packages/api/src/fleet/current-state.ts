@@ -1,6 +1,6 @@
 import { isDown } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import { isStateForAssignment, currentHolders } from '../render/current-state.ts';
+import { currentHolders, isStateForAssignment } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 
 /**

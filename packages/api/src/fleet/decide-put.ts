@@ -11,7 +11,7 @@ import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
-import type { StoredUnit, UnitContent, CheckedUnitRequest } from '../units/decide-unit-write.ts';
+import type { CheckedUnitRequest, StoredUnit, UnitContent } from '../units/decide-unit-write.ts';
 import { noPlacements } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
 import type { FleetPutBody } from './read-body.ts';

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { ApiFixture, requestAt, here } from '../testing/fixture.ts';
+import { ApiFixture, here, requestAt } from '../testing/fixture.ts';
 import type { Answer, Sent } from '../testing/fixture.ts';
 
 const there = 'b'.repeat(32);

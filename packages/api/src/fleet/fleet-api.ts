@@ -8,7 +8,7 @@ import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
-import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
 import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
 import { deriveCurrentState, recordsOfDetail } from '../render/current-state.ts';
 import { writeUnitsClaimingHosts } from '../routes/claim-hosts.ts';

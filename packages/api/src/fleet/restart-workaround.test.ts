@@ -1,7 +1,7 @@
 import type { DesiredState, Unit, UnitWrite } from '@muster/core';
 import { FleetStopTracker } from './stop-tracker.ts';
 import { isStopWrite, stateToReportAfterStop } from './restart-workaround.ts';
-import type { ObservedUnit, TrackedStop, ReportedState } from './restart-workaround.ts';
+import type { ObservedUnit, ReportedState, TrackedStop } from './restart-workaround.ts';
 
 const unit: Unit = {
   name: 'a.service',

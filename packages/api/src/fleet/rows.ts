@@ -10,8 +10,8 @@ import type {
 } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import {
-  isStateForAssignment,
   currentHolders,
+  isStateForAssignment,
   recordsInSnapshot,
   recordsOfDetail,
 } from '../render/current-state.ts';

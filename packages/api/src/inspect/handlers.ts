@@ -2,7 +2,7 @@ import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { inspectLocalUnit, inspectUnit } from './inspect-unit.ts';
-import { getMachineUsage, getLocalUsage } from './machine-usage.ts';
+import { getLocalUsage, getMachineUsage } from './machine-usage.ts';
 import type { inspectOperations } from './operations.ts';
 
 const maxJournals = 100;

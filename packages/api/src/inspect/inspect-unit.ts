@@ -7,7 +7,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { proxyToPeer } from '../http/peers.ts';
 import type { StreamLimit } from '../http/stream-limit.ts';
-import { readJournalQuery, readMachineId, readUnitName } from '../v1/read-request.ts';
+import { readJournalQuery, readMachineId, unitNameInPath } from '../v1/read-request.ts';
 
 interface InspectOptions extends ApiContext {
   /** Limits how many journals are open, because each of them needs a process. */
@@ -22,7 +22,7 @@ export async function inspectUnit(
   exchange: HttpExchange,
   options: InspectOptions,
 ): Promise<void> {
-  const name = readUnitName(exchange.params['name'] ?? '');
+  const name = unitNameInPath(exchange);
   const query = readJournalQuery(exchange.query);
   const requested = exchange.query.get('machine');
   const machine =
@@ -46,7 +46,7 @@ export async function inspectLocalUnit(
   options: InspectOptions,
 ): Promise<void> {
   const { inspector, journals } = projectScopedContext(options, exchange);
-  const name = readUnitName(exchange.params['name'] ?? '');
+  const name = unitNameInPath(exchange);
   const query = readJournalQuery(exchange.query);
   if (what === 'status') {
     const pieces = statusOf(inspector, name);

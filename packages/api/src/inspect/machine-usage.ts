@@ -4,14 +4,14 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
-import { readMachineId } from '../v1/read-request.ts';
+import { machineIdInPath } from '../v1/read-request.ts';
 
 /** CPU usage is the difference between two measurements that are this far apart. */
 const sampleMs = 500;
 
 /** Answers for this machine, or forwards the request to the machine in its path. */
 export async function getMachineUsage(exchange: HttpExchange, options: ApiContext): Promise<void> {
-  const machine = readMachineId(exchange.params['id'] ?? '');
+  const machine = machineIdInPath(exchange);
   if (machine === options.self.machineId) return getLocalUsage(exchange, options);
   await proxyToPeer(exchange, options, { machine, path: '/v1/local/use' });
 }

@@ -8,10 +8,9 @@ import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { readValidJson } from '../v1/check-body.ts';
 import { localJournal } from './local-journal.ts';
 import { mergedJournal } from './merged-journal.ts';
 import type { journalOperations } from './operations.ts';
@@ -25,7 +24,7 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
   return {
     '/v1/journal': {
       POST: async (exchange) => {
-        const asked = checkBody(journalRequest, await readJson(exchange));
+        const asked = await readValidJson(exchange, journalRequest);
         const { project } = exchange.caller;
         const request =
           project === undefined

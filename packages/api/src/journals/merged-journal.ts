@@ -5,9 +5,9 @@ import type { JournalLine, JournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { LineMerger } from './line-merger.ts';
 import { jsonLines } from './local-journal.ts';
-import { MachineJournalReader, journalGapLine } from './machine-reader.ts';
+import { journalGapLine, MachineJournalReader } from './machine-reader.ts';
 import type { JournalReadContext, SizedJournalLine } from './machine-reader.ts';
-import { validateJournalSelection, maxMergedJournals, journalSourceMachines } from './sources.ts';
+import { journalSourceMachines, maxMergedJournals, validateJournalSelection } from './sources.ts';
 
 const windowMs = 1000;
 /** How often to look for new units and machines. That scans all units, so not at each change. */

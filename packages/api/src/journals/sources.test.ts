@@ -1,5 +1,5 @@
 import type { Placement, Unit } from '@muster/core';
-import { validateJournalSelection, journalSourceMachines } from './sources.ts';
+import { journalSourceMachines, validateJournalSelection } from './sources.ts';
 
 const week = 7 * 24 * 3600_000;
 const name = 'web@1.service';

@@ -1,15 +1,13 @@
 import { limitsRequest } from '@muster/protocol/schemas/limits-schemas';
-import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { ClusterAccess } from '../access/cluster-access.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { readValidJson } from '../v1/check-body.ts';
+import { projectInPath } from '../v1/read-request.ts';
 import type { limitsOperations } from './operations.ts';
 import { renderAllLimits } from './render-limits.ts';
 import { removeLimits, setLimits } from './write-limits.ts';
@@ -22,8 +20,8 @@ export function limitsHandlers(
     '/v1/limits': { GET: snapshotHandler(context, renderAllLimits) },
     '/v1/limits/{project}': {
       PATCH: async (exchange) => {
-        const project = projectIn(exchange);
-        const request = checkBody(limitsRequest, await readJson(exchange));
+        const project = projectInPath(exchange);
+        const request = await readValidJson(exchange, limitsRequest);
         if (access === undefined) {
           const message =
             'limits need a cluster that "musterctl init" has made: in this one, a unit could get around them through etcd or the API';
@@ -37,16 +35,9 @@ export function limitsHandlers(
       },
       DELETE: async (exchange) => {
         const writer = writeContextOf(exchange, context);
-        sendJson(
-          exchange.res,
-          200,
-          await removeLimits(writer, projectIn(exchange), access?.registry),
-        );
+        const body = await removeLimits(writer, projectInPath(exchange), access?.registry);
+        sendJson(exchange.res, 200, body);
       },
     },
   };
-}
-
-function projectIn({ params }: HttpExchange): string {
-  return checkBody(projectName, params['project'], 'the name of a project');
 }

@@ -5,7 +5,7 @@ import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { tokenId } from '@muster/trust';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
 import { assertLimitsRemovable, decideLimits } from './decide-limits.ts';
 import { renderLimits } from './render-limits.ts';
 

@@ -1,8 +1,8 @@
 import {
-  listenAddressesCollide,
-  listenAddressCovers,
-  parseListenAddress,
   formatListenAddress,
+  listenAddressCovers,
+  listenAddressesCollide,
+  parseListenAddress,
 } from './listen-address.ts';
 
 test.each([

@@ -19,10 +19,10 @@ import { keptConnectionMs } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { handleHttpUpgrades, upgradeOptions } from '../http/upgrade.ts';
 import {
-  listenAddressesCollide,
-  listenAddressCovers,
-  parseListenAddress,
   formatListenAddress,
+  listenAddressCovers,
+  listenAddressesCollide,
+  parseListenAddress,
 } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 import { findUnixGroupId, Listener, removeStaleSocket } from './listener.ts';

@@ -6,7 +6,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { ResponseCache, toJson } from '../http/response-cache.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 import { ListHistory } from './list-history.ts';
-import { storeOutageField, snapshotForRequest } from './list-snapshot.ts';
+import { snapshotForRequest, storeOutageField } from './list-snapshot.ts';
 
 type RenderFor = (snapshot: ClusterSnapshot, exchange: HttpExchange) => object;
 type Handler = (exchange: HttpExchange) => Promise<void>;

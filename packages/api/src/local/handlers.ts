@@ -4,9 +4,8 @@ import { addAuditFields } from '../http/audit.ts';
 import type { PeerCertificate } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { readValidJson } from '../v1/check-body.ts';
 import type { localStoreOperations } from './operations.ts';
 
 /** Reports this machine's view of the store, and accepts restore notices. It needs no etcd. */
@@ -38,7 +37,7 @@ export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localS
         if (certificate !== null && store().isRevoked(certificate)) {
           throw new HttpError(403, 'forbidden', `the certificate of ${name} is revoked`);
         }
-        const outcome = await store().take(checkBody(signedNotice, await readJson(exchange)));
+        const outcome = await store().take(await readValidJson(exchange, signedNotice));
         addAuditFields(exchange.req, { outcome });
         sendJson(exchange.res, 200, { outcome });
       },

@@ -1,5 +1,5 @@
 import { rowKeys } from '@muster/protocol';
-import type { BrakeStatusBody, MachinesBody, MetadataBody } from '@muster/protocol';
+import type { BrakeStatusBody, CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
 import { drainQuery } from '@muster/protocol/schemas/queries';
 import { cordonRequest, drainRequest, moveRequest } from '@muster/protocol/schemas/requests';
 import type { ClusterAccess } from '../access/cluster-access.ts';
@@ -14,8 +14,13 @@ import { incrementalListHandler, snapshotHandler } from '../lists/list-handlers.
 import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
 import { machineDrainBlocker, renderDrain, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
-import { checkBody, checkQuery } from '../v1/check-body.ts';
-import * as read from '../v1/read-request.ts';
+import { checkQuery, readValidJson } from '../v1/check-body.ts';
+import {
+  machineIdInPath,
+  readMachinesRequest,
+  readMetadataPatch,
+  unitNameInPath,
+} from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
 import { renderMachineNames } from './machine-names.ts';
 import { moveUnit } from './move-unit.ts';
@@ -30,6 +35,10 @@ export function machineHandlers(
   access?: ClusterAccess,
 ): HandlersOf<typeof machineOperations> {
   const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
+  const setCordon = async (exchange: HttpExchange, request: CordonRequest | null) => {
+    const body = await writeCordon(writer(exchange), machineIdInPath(exchange), request);
+    sendJson(exchange.res, 200, body);
+  };
   return {
     '/v1/machines': {
       GET: incrementalListHandler(context, 'machines', rowKeys.machines, (s): MachinesBody => {
@@ -46,23 +55,19 @@ export function machineHandlers(
     '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },
     '/v1/machines/{id}/metadata': {
       PATCH: async (exchange) => {
-        const machine = idIn(exchange);
-        const patch = read.readMetadataPatch(await readJson(exchange));
+        const machine = machineIdInPath(exchange);
+        const patch = readMetadataPatch(await readJson(exchange));
         const { metadata, isPresent } = await writeMetadata(writer(exchange), machine, patch);
         sendJson(exchange.res, 200, { machine, metadata, isPresent } satisfies MetadataBody);
       },
     },
     '/v1/machines/{id}/cordon': {
-      PUT: async (exchange) => {
-        const request = checkBody(cordonRequest, await readJson(exchange));
-        sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), request));
-      },
-      DELETE: async (exchange) =>
-        sendJson(exchange.res, 200, await writeCordon(writer(exchange), idIn(exchange), null)),
+      PUT: async (exchange) => setCordon(exchange, await readValidJson(exchange, cordonRequest)),
+      DELETE: (exchange) => setCordon(exchange, null),
     },
     '/v1/machines/{id}/drain': {
       GET: snapshotHandler(context, (s, exchange) => {
-        const machine = idIn(exchange);
+        const machine = machineIdInPath(exchange);
         const asked = {
           machine,
           isForced: checkQuery(drainQuery, exchange.query).force === 'true',
@@ -71,15 +76,15 @@ export function machineHandlers(
         return { ...renderDrain(s, context.explainer, asked), obstacle };
       }),
       PUT: async (exchange) => {
-        const machine = idIn(exchange);
-        const request = checkBody(drainRequest, await readJson(exchange));
+        const machine = machineIdInPath(exchange);
+        const request = await readValidJson(exchange, drainRequest);
         sendJson(exchange.res, 202, await writeDrain(writer(exchange), machine, request));
       },
     },
     '/v1/units/{name}/move': {
       POST: async (exchange) => {
-        const name = read.readUnitName(exchange.params['name'] ?? '');
-        const { machine, ...consent } = checkBody(moveRequest, await readJson(exchange));
+        const name = unitNameInPath(exchange);
+        const { machine, ...consent } = await readValidJson(exchange, moveRequest);
         const body = await moveUnit(writer(exchange), name, machine, consent);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
@@ -93,15 +98,11 @@ export function machineHandlers(
     },
     '/v1/brake/release': {
       POST: async (exchange) => {
-        const machines = read.readMachinesRequest(await readJson(exchange));
+        const machines = readMachinesRequest(await readJson(exchange));
         sendJson(exchange.res, 200, await acceptMachineLosses(writer(exchange), machines));
       },
     },
   };
-}
-
-function idIn({ params }: HttpExchange): string {
-  return read.readMachineId(params['id'] ?? '');
 }
 
 async function deleteMachine(
@@ -109,7 +110,7 @@ async function deleteMachine(
   context: ApiContext,
   access?: ClusterAccess,
 ): Promise<void> {
-  const machine = idIn(exchange);
+  const machine = machineIdInPath(exchange);
   const writer = writeContextOf(exchange, context);
   let body = await forgetMachine(writer, machine, { dropsHomes: true });
   if (access !== undefined && machine !== context.self.machineId) {

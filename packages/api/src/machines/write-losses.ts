@@ -2,7 +2,7 @@ import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs, retryWithSnapshot } from '../http/retry.ts';
+import { retryWithSnapshot, viewCatchUpMs } from '../http/retry.ts';
 import { waitForView } from '../lists/list-snapshot.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { stickyHomesOnMachine } from './homes.ts';

@@ -3,13 +3,13 @@ import {
   changeOf,
   failureOfFile,
   holdingFailure,
-  isHolder,
   isServing,
   lastGoodFile,
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, ProjectRevision, Unit } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 
 type Row = RolloutBody['units'][number] & { readonly isUnderWay: boolean };
 type Rollback = NonNullable<NonNullable<Row['failure']>['rollback']>;
@@ -47,7 +47,7 @@ export function withFailureDetails(
 /** Whether the failed unit is on its way up with the new file, which will lift the failure. */
 function isRecovering(snapshot: ClusterSnapshot, failure: ChangeFailure): boolean {
   const { unit, machine, hash, code } = failure;
-  const holders = [...(snapshot.assignments.get(unit)?.values() ?? [])].filter(isHolder);
+  const holders = holderAssignmentsOf(snapshot, unit);
   const copy = holders.length === 1 ? holders[0] : holders.find((each) => each.machine === machine);
   if (copy?.hash !== hash || copy.desiredState !== 'launched') return false;
   if (code !== 'failed' && code !== 'unhealthy') return false;
@@ -77,7 +77,7 @@ function rollbackOf(
 ): Rollback | null {
   const isBack = failure.rolledBack.some((each) => each.unit === unit.name);
   if (!isBack || unit.desiredState !== 'launched') return null;
-  const all = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].filter(isHolder);
+  const all = holderAssignmentsOf(snapshot, unit.name);
   const there = all.filter(({ machine }) =>
     failure.rolledBack.some((each) => each.unit === unit.name && each.machine === machine),
   );

@@ -1,13 +1,13 @@
-import { projectName, projectRequest } from '@muster/protocol/schemas/project-schemas';
+import { projectRequest } from '@muster/protocol/schemas/project-schemas';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
-import { checkBody } from '../v1/check-body.ts';
+import { readValidJson } from '../v1/check-body.ts';
+import { projectInPath } from '../v1/read-request.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import { isAllowedDuringHold } from './held-revisions.ts';
 import type { projectOperations } from './operations.ts';
@@ -16,10 +16,10 @@ import { renderProjects, renderRevisions, renderRollout } from './render-project
 export function projectHandlers(context: ApiContext): HandlersOf<typeof projectOperations> {
   const { explainer } = context;
   const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
-    const request = checkBody(projectRequest, await readJson(exchange));
+    const request = await readValidJson(exchange, projectRequest);
     return [
       { ...writeContextOf(exchange, context), budget: exchange.budget },
-      nameIn(exchange),
+      projectInPath(exchange),
       request,
     ];
   };
@@ -29,7 +29,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
     },
     '/v1/projects/{project}': {
       GET: snapshotHandler(context, (snapshot, exchange) =>
-        renderRollout(snapshot, explainer, nameIn(exchange)),
+        renderRollout(snapshot, explainer, projectInPath(exchange)),
       ),
     },
     '/v1/projects/{project}/plan': {
@@ -43,7 +43,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
     },
     '/v1/projects/{project}/revisions': {
       GET: snapshotHandler(context, (snapshot, exchange) =>
-        renderRevisions(snapshot, explainer, nameIn(exchange)),
+        renderRevisions(snapshot, explainer, projectInPath(exchange)),
       ),
       POST: async (exchange) => {
         const [writer, name, request] = await read(exchange);
@@ -53,8 +53,4 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       },
     },
   };
-}
-
-function nameIn({ params }: HttpExchange): string {
-  return checkBody(projectName, params['project'], 'the name of a project');
 }

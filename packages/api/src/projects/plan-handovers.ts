@@ -1,5 +1,6 @@
-import { groupBy, groupNameOf, isHolder, splitStep } from '@muster/core';
+import { groupBy, groupNameOf, splitStep } from '@muster/core';
 import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** A copy of a new or changed unit in a preview. */
 export interface PlannedCopy {
@@ -66,9 +67,9 @@ function placesBeyond(
   return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
 }
 
-function holdersOf({ assignments, machines }: ClusterSnapshot, name: string): string[] {
-  return [...(assignments.get(name)?.values() ?? [])]
-    .filter((copy) => isHolder(copy) && machines.has(copy.machine))
+function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
+  return holderAssignmentsOf(snapshot, name)
+    .filter(({ machine }) => snapshot.machines.has(machine))
     .map(({ machine }) => machine);
 }
 

@@ -4,14 +4,14 @@ import {
   groupSizes,
   misspeltOptions,
   olderMachines,
-  stepBudget,
   ownerPhrase,
   parseIfValid,
   parseUnitName,
+  stepBudget,
   templateOf,
 } from '@muster/core';
 import type { Preview } from '@muster/core';
-import { unsupportedOptionProblem, olderVersionProblem } from '../http/assert-supported.ts';
+import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';

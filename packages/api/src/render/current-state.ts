@@ -71,3 +71,8 @@ export function recordsInSnapshot(
 }
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
+
+/** Returns the assignments of a unit that have the role `holder`, whatever their incarnation. */
+export function holderAssignmentsOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
+  return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
+}

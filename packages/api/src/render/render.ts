@@ -34,7 +34,7 @@ import type {
   UnitStateBody,
 } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
-import { renderBrake, renderAbsentWithHostnames } from './absent-machines.ts';
+import { renderAbsentWithHostnames, renderBrake } from './absent-machines.ts';
 import {
   deriveCurrentState,
   isStateForAssignment,

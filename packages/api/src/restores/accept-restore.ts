@@ -1,6 +1,6 @@
 import { some } from '@muster/core';
 import { startsUnit } from '@muster/core/recovery';
-import type { RestoreAcceptedBody, AcceptRestoreRequest, RestoreBody } from '@muster/protocol';
+import type { AcceptRestoreRequest, RestoreAcceptedBody, RestoreBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';

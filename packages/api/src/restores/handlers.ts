@@ -1,5 +1,5 @@
 import { isReleased, keptCopiesOf } from '@muster/core/recovery';
-import type { KeptFilesBody, KeptCopiesReleasedBody } from '@muster/protocol';
+import type { KeptCopiesReleasedBody, KeptFilesBody } from '@muster/protocol';
 import {
   acceptRestoreRequest,
   releaseKeptCopiesRequest,
@@ -10,14 +10,13 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
-import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody } from '../v1/check-body.ts';
-import { readMachineId } from '../v1/read-request.ts';
+import { readValidJson } from '../v1/check-body.ts';
+import { machineIdInPath } from '../v1/read-request.ts';
 import { acceptRestore } from './accept-restore.ts';
 import type { restoreOperations } from './operations.ts';
-import { restoreAcceptanceBlocker, renderRestore } from './render-restore.ts';
+import { renderRestore, restoreAcceptanceBlocker } from './render-restore.ts';
 
 export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreOperations> {
   return {
@@ -30,14 +29,11 @@ export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreO
     },
     '/v1/restore/accept': {
       POST: async (exchange) => {
-        const request = checkBody(acceptRestoreRequest, await readJson(exchange));
+        const request = await readValidJson(exchange, acceptRestoreRequest);
         addAuditFields(exchange.req, { restore: request.restore, missing: request.missing.length });
         const refusal = await restoreAcceptanceBlocker(context.servers);
-        sendJson(
-          exchange.res,
-          202,
-          await acceptRestore(writeContextOf(exchange, context), request, refusal),
-        );
+        const body = await acceptRestore(writeContextOf(exchange, context), request, refusal);
+        sendJson(exchange.res, 202, body);
       },
     },
     '/v1/kept/release': { POST: (exchange) => postRelease(exchange, context) },
@@ -47,7 +43,7 @@ export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreO
 }
 
 async function postRelease(exchange: HttpExchange, context: ApiContext): Promise<void> {
-  const request = checkBody(releaseKeptCopiesRequest, await readJson(exchange));
+  const request = await readValidJson(exchange, releaseKeptCopiesRequest);
   const { units, origin } = writeContextOf(exchange, context);
   const snapshot = (await units.cluster()).snapshot();
   const kept = request.copies.flatMap(({ unit, machine }) =>
@@ -63,7 +59,7 @@ async function postRelease(exchange: HttpExchange, context: ApiContext): Promise
 }
 
 async function getKeptFiles(exchange: HttpExchange, context: ApiContext): Promise<void> {
-  const machine = readMachineId(exchange.params['id'] ?? '');
+  const machine = machineIdInPath(exchange);
   if (machine === context.self.machineId) return getOwnKeptFiles(exchange, context);
   await proxyToPeer(exchange, context, { machine, path: '/v1/local/kept-files' });
 }

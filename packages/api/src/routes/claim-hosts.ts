@@ -2,10 +2,10 @@ import { Mutex } from '@muster/core';
 import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
 import type { HostClaim } from '@muster/core/routes';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs, retryOnConflict } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
 import { describeConfinementViolation, findPortOrHostViolation } from '../limits/violations.ts';
 import { decideRouteHostClaim } from './decide-claim.ts';
-import { routingChangeOfWrites, concernsRoutes } from './routing-change.ts';
+import { concernsRoutes, routingChangeOfWrites } from './routing-change.ts';
 import type { RoutingChange } from './routing-change.ts';
 
 /** An attempt is repeated only after another claim has succeeded, so this is no busy loop. */

@@ -11,8 +11,8 @@ import { keptCopiesOf } from '@muster/core/recovery';
 import { findProxy, haproxyMismatch, hostUses, routeKey } from '@muster/core/routes';
 import type { HostClaim, HostUse } from '@muster/core/routes';
 import { matchingMachines } from '../render/global-machines.ts';
-import { routingChangeOfRevision, concernsRoutes } from './routing-change.ts';
-import type { UnitToStore, RoutingChange } from './routing-change.ts';
+import { concernsRoutes, routingChangeOfRevision } from './routing-change.ts';
+import type { RoutingChange, UnitToStore } from './routing-change.ts';
 
 const maxRoutes = 2000;
 const maxEntryMachines = 20;

@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { proxyCredentials, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
-import type { UnitToStore, RoutingChange } from './routing-change.ts';
+import type { RoutingChange, UnitToStore } from './routing-change.ts';
 
 /** Warns, by unit, of the routes, the proxy and the access rules that a change removes. */
 export function lostRouteWarnings(

@@ -1,7 +1,8 @@
-import { isHolder, NotFoundError, parseUnitName, templateOf } from '@muster/core';
+import { NotFoundError, parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { RunPlaceBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */
 export function candidateUnitNames(name: string): readonly string[] {
@@ -35,9 +36,7 @@ export function chooseCopyForRun(
   if (found === null) throw new NotFoundError(`unit "${given}" does not exist`);
   const { name, units } = found;
   const all = units.flatMap((unit) =>
-    [...(snapshot.assignments.get(unit)?.values() ?? [])]
-      .filter(isHolder)
-      .sort((a, b) => (a.machine < b.machine ? -1 : 1)),
+    holderAssignmentsOf(snapshot, unit).sort((a, b) => (a.machine < b.machine ? -1 : 1)),
   );
   if (all.length === 0) {
     const waiting = units.find((unit) => snapshot.units.get(unit)?.desiredState !== 'inactive');

@@ -2,9 +2,9 @@ import * as Type from '@sinclair/typebox';
 import {
   localRunsQuery,
   localRunsStoppedResponse,
-  runTargetResponse,
   runQuery,
   runsStoppedResponse,
+  runTargetResponse,
 } from '@muster/protocol/schemas/run-schemas';
 import type { Operations } from '../v1/openapi.ts';
 

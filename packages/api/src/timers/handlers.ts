@@ -1,16 +1,10 @@
-import {
-  failureText,
-  hasRunFailed,
-  isHolder,
-  parseUnitName,
-  storedFacts,
-  timerHistory,
-} from '@muster/core';
+import { failureText, hasRunFailed, parseUnitName, storedFacts, timerHistory } from '@muster/core';
 import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 import type { timerOperations } from './operations.ts';
 
 type Row = TimersBody['timers'][number];
@@ -28,7 +22,7 @@ export function timerHandlers(context: ApiContext): HandlersOf<typeof timerOpera
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {
   const history = timerHistory(snapshot, name, now);
-  const holders = [...(snapshot.assignments.get(name)?.values() ?? [])].filter(isHolder);
+  const holders = holderAssignmentsOf(snapshot, name);
   const machines = holders.length === 0 ? [null] : holders.map(({ machine }) => machine).sort();
   return machines.map((machine) => {
     const state = snapshot.states.get(name)?.get(machine ?? '');

@@ -8,7 +8,7 @@ import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 import { prepareRouteHostClaim } from '../routes/claim-hosts.ts';
 import { routeWarnings } from '../routes/route-warnings.ts';
-import { routingChangeOfWrites, concernsRoutes } from '../routes/routing-change.ts';
+import { concernsRoutes, routingChangeOfWrites } from '../routes/routing-change.ts';
 import { lostHomeWarnings } from './sticky-files.ts';
 import { unmatchedMachineOfWarnings } from './unmatched-peers.ts';
 import { HttpError } from '../http/http-error.ts';

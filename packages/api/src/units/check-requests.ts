@@ -13,7 +13,7 @@ import type { UnitRequest } from '@muster/protocol';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
-import type { UnitContent, CheckedUnitRequest } from './decide-unit-write.ts';
+import type { CheckedUnitRequest, UnitContent } from './decide-unit-write.ts';
 
 interface Parsed {
   readonly content: UnitContent;

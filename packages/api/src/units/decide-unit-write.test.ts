@@ -1,6 +1,6 @@
 import type { DesiredState, Unit } from '@muster/core';
 import { decideUnitWrite } from './decide-unit-write.ts';
-import type { UnitWriteContext, CheckedUnitRequest } from './decide-unit-write.ts';
+import type { CheckedUnitRequest, UnitWriteContext } from './decide-unit-write.ts';
 import { noPlacements } from './unit-placements.ts';
 
 const origin = { by: 'me@here' };

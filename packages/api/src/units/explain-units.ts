@@ -7,8 +7,8 @@ import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
-import { storeOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
-import { readPlanRequest, readUnitName } from '../v1/read-request.ts';
+import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
+import { readPlanRequest, unitNameInPath } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
 
 /** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
@@ -16,7 +16,7 @@ export async function getExplanation(
   exchange: HttpExchange,
   { units, explainer, clock }: ApiContext,
 ): Promise<void> {
-  const name = readUnitName(exchange.params['name'] ?? '');
+  const name = unitNameInPath(exchange);
   const snapshot = await snapshotForRequest(exchange, { units, clock });
   const explanation = withRestoreNotes(snapshot, name, explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));

@@ -18,13 +18,13 @@ import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { incrementalListHandler } from '../lists/list-handlers.ts';
-import { renderUnitDetail, renderStates, renderUnits } from '../render/render.ts';
+import { renderStates, renderUnitDetail, renderUnits } from '../render/render.ts';
 import {
   readDestroyRequest,
-  readUnitName,
   readUnitRequest,
   readUnitsRequest,
   readWaitRequest,
+  unitNameInPath,
 } from '../v1/read-request.ts';
 import { destroyUnits } from './destroy-units.ts';
 import { waitByDirectPolling } from './direct-polling.ts';
@@ -62,23 +62,22 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
   };
 }
 
-async function getUnit({ res, params }: HttpExchange, { units }: ApiContext): Promise<void> {
-  const name = readUnitName(params['name'] ?? '');
+async function getUnit(exchange: HttpExchange, { units }: ApiContext): Promise<void> {
+  const name = unitNameInPath(exchange);
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
   // The detail has only the states of the machines that the unit is assigned to.
   const kept = (await units.kept([name])).get(name) ?? [];
   const assigned = new Set(detail.assignments.map(({ machine }) => machine));
   const states = [...detail.states, ...kept.filter(({ machine }) => !assigned.has(machine))];
-  sendJson(res, 200, renderUnitDetail({ ...detail, states }));
+  sendJson(exchange.res, 200, renderUnitDetail({ ...detail, states }));
 }
 
 async function putUnit(exchange: HttpExchange, context: ApiContext): Promise<void> {
-  const { res, params } = exchange;
-  const request = readUnitRequest(await readJson(exchange), readUnitName(params['name'] ?? ''));
+  const request = readUnitRequest(await readJson(exchange), unitNameInPath(exchange));
   const [result] = await writeRequests([request], exchange, context);
   if (result === undefined || result.result === 'conflict') throw busy(request.name);
-  sendJson(res, result.result === 'created' ? 201 : 200, result);
+  sendJson(exchange.res, result.result === 'created' ? 201 : 200, result);
 }
 
 async function postUnits(exchange: HttpExchange, context: ApiContext): Promise<void> {
@@ -118,8 +117,7 @@ async function postDestroy(exchange: HttpExchange, context: ApiContext): Promise
 }
 
 async function deleteUnit(exchange: HttpExchange, context: ApiContext): Promise<void> {
-  const { res, params } = exchange;
-  const name = readUnitName(params['name'] ?? '');
+  const name = unitNameInPath(exchange);
   const [result] = await destroyUnits(
     context.units,
     [name],
@@ -127,7 +125,7 @@ async function deleteUnit(exchange: HttpExchange, context: ApiContext): Promise<
   );
   if (result?.result === 'absent') throw new NotFoundError(`unit "${name}" does not exist`);
   if (result === undefined || result.result === 'conflict') throw busy(name);
-  sendJson(res, 200, result);
+  sendJson(exchange.res, 200, result);
 }
 
 function busy(name: string): HttpError {

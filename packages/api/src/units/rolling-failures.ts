@@ -10,7 +10,7 @@ import {
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
 import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
 import { waitOutcome } from './wait-outcome.ts';
-import type { WaitOutcome, AwaitedUnit } from './wait-outcome.ts';
+import type { AwaitedUnit, WaitOutcome } from './wait-outcome.ts';
 
 const launched = { until: 'launched', machines: null, afterRevision: 0 } as const;
 

@@ -2,14 +2,14 @@ import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core
 import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
 import { viewCatchUpMs } from '../http/retry.ts';
 import {
-  isStateForAssignment,
   currentHolders,
+  isStateForAssignment,
   recordsInSnapshot,
   recordsOfDetail,
 } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 import { maxLiveReads, readLiveStates } from './live-states.ts';
-import type { UnitCopy, LiveStateOptions } from './live-states.ts';
+import type { LiveStateOptions, UnitCopy } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
 export interface UnitPlacements {

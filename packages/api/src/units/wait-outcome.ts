@@ -14,7 +14,7 @@ import {
 import type { Assignment, Machine, UnitState } from '@muster/core';
 import { downloadPhrase } from '@muster/core/files';
 import type { WaitRequest } from '@muster/protocol';
-import { isStateForAssignment, currentHolders } from '../render/current-state.ts';
+import { currentHolders, isStateForAssignment } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
 
 export type WaitOutcome =

@@ -4,7 +4,7 @@ import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { failedChangeNotes } from '../changes/change-notes.ts';
 import { readApplicableChanges } from '../changes/failed-file.ts';
-import { pinTrees, unitFilesOfWrites, requirePinnedTrees } from '../files/check-texts.ts';
+import { pinTrees, requirePinnedTrees, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { assertNoUnitProblems, HttpError } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';

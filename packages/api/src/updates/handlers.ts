@@ -8,13 +8,12 @@ import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { readJson } from '../http/request-body.ts';
 import { toJson } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { sendList } from '../lists/list-handlers.ts';
-import { storeOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
-import { checkBody, checkQuery } from '../v1/check-body.ts';
-import { readMachineId } from '../v1/read-request.ts';
+import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
+import { checkBody, checkQuery, readValidJson } from '../v1/check-body.ts';
+import { machineIdInPath } from '../v1/read-request.ts';
 import type { updateOperations } from './operations.ts';
 import { planReboot } from './plan-reboot.ts';
 import { renderAbsentRows, renderUpdates } from './render-updates.ts';
@@ -34,7 +33,7 @@ export function updateHandlers(
   return {
     '/v1/machines/{id}/reboot': {
       GET: async (exchange) => {
-        const machine = readMachineId(exchange.params['id'] ?? '');
+        const machine = machineIdInPath(exchange);
         const { force, with: others = '' } = checkQuery(rebootQuery, exchange.query);
         const asked = { machine, isForced: force === 'true', rebooted: others.split(',') };
         const snapshot = await snapshotForRequest(exchange, context);
@@ -42,8 +41,8 @@ export function updateHandlers(
         await sendList(exchange, toJson({ ...body, ...(await storeOutageField(context)) }));
       },
       PUT: async (exchange) => {
-        const machine = readMachineId(exchange.params['id'] ?? '');
-        const request = checkBody(drainRequest, await readJson(exchange));
+        const machine = machineIdInPath(exchange);
+        const request = await readValidJson(exchange, drainRequest);
         sendJson(exchange.res, 202, await writeReboot(writer(exchange), machine, request));
       },
     },
@@ -69,7 +68,7 @@ export function updateHandlers(
     },
     '/v1/updates/{group}': {
       PATCH: async (exchange) =>
-        changeGroup(exchange, checkBody(updateGroupPatch, await readJson(exchange))),
+        changeGroup(exchange, await readValidJson(exchange, updateGroupPatch)),
       DELETE: (exchange) => changeGroup(exchange, null),
     },
   };

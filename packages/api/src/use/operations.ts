@@ -1,7 +1,7 @@
 import {
   usageCountersResponse,
-  usageResponse,
   usageQuery,
+  usageResponse,
 } from '@muster/protocol/schemas/use-schemas';
 import type { Operations } from '../v1/openapi.ts';
 

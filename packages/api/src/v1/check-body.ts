@@ -134,6 +134,14 @@ function unescapeKey(key: string): string {
   return key.replaceAll('~1', '/').replaceAll('~0', '~');
 }
 
+/** Reads the JSON body of a request, and validates it as `checkBody` does. */
+export async function readValidJson<S extends TSchema>(
+  exchange: HttpExchange,
+  schema: S,
+): Promise<BodyOf<S>> {
+  return checkBody(schema, await readJson(exchange));
+}
+
 /**
  * Reads a JSON body that contains secrets. The usual errors quote parts of a body, so this returns
  * null for any invalid one, and the caller reports it with a fixed message.

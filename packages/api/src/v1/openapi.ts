@@ -1,14 +1,14 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
-import { errorResponse, errorCodes } from '@muster/protocol/schemas/error-codes';
+import { errorCodes, errorResponse } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { listQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
-import { isMutatingRequest, isForDeployers } from '../http/permission.ts';
+import { isForDeployers, isMutatingRequest } from '../http/permission.ts';
 import type { Permission } from '../http/permission.ts';
 
 /** One method of one route. */

@@ -1,16 +1,19 @@
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
+import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
+import { checkBody } from './check-body.ts';
 import {
   readDestroyRequest,
   readJournalQuery,
   readMachinesRequest,
   readMetadataPatch,
   readPlanRequest,
-  readPolicyRequest,
-  readRebalanceRequest,
   readUnitsRequest,
   readWaitRequest,
 } from './read-request.ts';
+
+const readPolicyRequest = (body: unknown) => checkBody(policyPatch, body);
+const readRebalanceRequest = (body: unknown) => checkBody(rebalanceRequest, body);
 
 const machine = 'a'.repeat(32);
 

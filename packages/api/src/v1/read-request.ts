@@ -1,12 +1,7 @@
 import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
-import type {
-  PlanRequest,
-  PolicyPatch,
-  RebalanceRequest,
-  UnitRequest,
-  WaitRequest,
-} from '@muster/protocol';
+import type { PlanRequest, UnitRequest, WaitRequest } from '@muster/protocol';
+import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { journalQuery, longListQuery } from '@muster/protocol/schemas/queries';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import {
@@ -16,12 +11,11 @@ import {
   metadataPatch,
   namedUnitRequest,
   planRequest,
-  policyPatch,
-  rebalanceRequest,
   unitName,
   unitsRequest,
   waitRequest,
 } from '@muster/protocol/schemas/requests';
+import type { HttpExchange } from '../http/exchange.ts';
 import { checkBody, checkQuery, matchesSchema } from './check-body.ts';
 
 /*
@@ -77,14 +71,6 @@ export function readMetadataPatch(body: unknown): ReadonlyMap<string, string | n
   return new Map(Object.entries(checkBody(metadataPatch, body)));
 }
 
-export function readPolicyRequest(body: unknown): PolicyPatch {
-  return checkBody(policyPatch, body);
-}
-
-export function readRebalanceRequest(body: unknown): RebalanceRequest {
-  return checkBody(rebalanceRequest, body);
-}
-
 export function readMachinesRequest(body: unknown): readonly string[] {
   return unique(checkBody(machinesRequest, body).machines);
 }
@@ -99,6 +85,18 @@ export function isMachineId(id: string): boolean {
 
 export function readUnitName(name: string): string {
   return checkBody(unitName, name, 'unit name');
+}
+
+export function unitNameInPath({ params }: HttpExchange): string {
+  return readUnitName(params['name'] ?? '');
+}
+
+export function machineIdInPath({ params }: HttpExchange): string {
+  return readMachineId(params['id'] ?? '');
+}
+
+export function projectInPath({ params }: HttpExchange): string {
+  return checkBody(projectName, params['project'], 'the name of a project');
 }
 
 export function readJournalQuery(query: URLSearchParams): JournalQuery {

@@ -2,11 +2,11 @@ import * as Type from '@sinclair/typebox';
 import { accessRoles } from '@muster/core';
 import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
-import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject, uint } from './schema.ts';
 
-const role = stringEnum(accessRoles);
+const role = enumOf(accessRoles);
 const project = Type.Optional(projectName);
-const time = unsignedInt({ maximum: 8e15, description: 'In ms since the epoch.' });
+const time = uint({ maximum: 8e15, description: 'In ms since the epoch.' });
 const details = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What a machine and a server tell each other about etcd.',
 });
@@ -70,7 +70,7 @@ export const tokenRequest = strictObject({
     }),
   ),
   validSeconds: Type.Optional(
-    unsignedInt({
+    uint({
       minimum: 1,
       maximum: 3653 * 24 * 3600,
       description: 'Default: 24 hours.',
@@ -105,7 +105,7 @@ export const identityResponse = Type.Object(
     role,
     project,
     hostname: nullable(Type.String()),
-    state: stringEnum(['valid', 'expired', 'revoked']),
+    state: enumOf(['valid', 'expired', 'revoked']),
     expiresAt: time,
     revokedBy: nullable(Type.String()),
   },

@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
-import { stringEnum } from './schema.ts';
+import { enumOf } from './schema.ts';
 
 export const backupQuery = Type.Object({
   files: Type.Optional(
-    stringEnum(['all', 'available', 'none'], {
+    enumOf(['all', 'available', 'none'], {
       description:
         'Which trees of `Files=` the backup has. `all` is the default, and fails if no machine sends a tree that a unit needs.',
     }),

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { reason, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 
 export const failedChange = Type.Object(
   {
@@ -23,8 +23,8 @@ export const failedChangesResponse = Type.Object(
 export const retryResponse = Type.Object(
   {
     revision,
-    result: stringEnum(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
-    number: Type.Optional(unsignedInt({ description: 'For a project: its present revision.' })),
+    result: enumOf(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
+    number: Type.Optional(uint({ description: 'For a project: its present revision.' })),
     units: Type.Array(Type.String(), { description: 'The launched units of the change. Sorted.' }),
     runAgain: Type.Array(Type.String(), {
       description: 'Failed jobs with `Once=yes` that run again. Sorted.',

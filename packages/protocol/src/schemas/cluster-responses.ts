@@ -3,7 +3,7 @@ import { accessRoles, causeCodes, desiredStates, packings, rebalanceEnds } from 
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { absentMachine, brakeResponse } from './machine-responses.ts';
 import { move, plannedMove } from './move-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 import { votes } from './server-responses.ts';
 
 export const versionResponse = Type.Object(
@@ -11,7 +11,7 @@ export const versionResponse = Type.Object(
     version: Type.String(),
     machine,
     hostname: Type.String(),
-    role: Type.Optional(stringEnum(accessRoles, { description: 'The role of the caller.' })),
+    role: Type.Optional(enumOf(accessRoles, { description: 'The role of the caller.' })),
     project: Type.Optional(Type.String({ description: 'The project of a deployer.' })),
     standing: Type.Optional(
       Type.String({ description: 'The state of this musterd in one line for people.' }),
@@ -22,11 +22,11 @@ export const versionResponse = Type.Object(
 
 export const policyResponse = Type.Object(
   {
-    placement: stringEnum(packings, {
+    placement: enumOf(packings, {
       description:
         'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
     }),
-    rebalance: stringEnum(['manual', 'auto'], {
+    rebalance: enumOf(['manual', 'auto'], {
       description: '`auto`: a rebalance starts when a machine has joined.',
     }),
     origin: nullable(origin, { description: 'null: these are the defaults.' }),
@@ -37,13 +37,13 @@ export const policyResponse = Type.Object(
 export const rebalanceResponse = Type.Object(
   {
     origin,
-    limit: nullable(unsignedInt(), { description: 'The largest number of moves. null: no limit.' }),
-    atOnce: unsignedInt({ description: 'How many moves may be under way at once.' }),
-    moved: unsignedInt({ description: 'How many moves are complete.' }),
+    limit: nullable(uint(), { description: 'The largest number of moves. null: no limit.' }),
+    atOnce: uint({ description: 'How many moves may be under way at once.' }),
+    moved: uint({ description: 'How many moves are complete.' }),
     moves: Type.Array(move, { description: 'The moves that are under way.' }),
     end: nullable(
       Type.Object({
-        type: stringEnum(rebalanceEnds, {
+        type: enumOf(rebalanceEnds, {
           description: '`failed`: a unit failed or ended on its new machine.',
         }),
         reason,
@@ -66,7 +66,7 @@ export const rebalanceStatusResponse = Type.Object(
 export const rebalanceBegunResponse = Type.Object(
   {
     revision,
-    result: stringEnum(['begun', 'nothing'], {
+    result: enumOf(['begun', 'nothing'], {
       description: '`nothing`: there is nothing to move.',
     }),
     rebalance,
@@ -77,7 +77,7 @@ export const rebalanceBegunResponse = Type.Object(
 export const rebalanceStoppedResponse = Type.Object(
   {
     revision,
-    result: stringEnum(['ending', 'cleared', 'none'], {
+    result: enumOf(['ending', 'cleared', 'none'], {
       description:
         '`ending`: the moves under way are completed. `cleared`: a failed one is removed.',
     }),
@@ -110,23 +110,21 @@ export const clusterResponse = Type.Object(
       { description: 'The machine whose musterd places units. null: there is none.' },
     ),
     counts: Type.Object({
-      machines: unsignedInt(),
-      away: unsignedInt({ description: 'Machines whose musterd was stopped on purpose.' }),
-      closed: Type.Optional(unsignedInt({ description: 'Machines that are cordoned or drained.' })),
+      machines: uint(),
+      away: uint({ description: 'Machines whose musterd was stopped on purpose.' }),
+      closed: Type.Optional(uint({ description: 'Machines that are cordoned or drained.' })),
       units: Type.Object(
-        { inactive: unsignedInt(), loaded: unsignedInt(), launched: unsignedInt() },
+        { inactive: uint(), loaded: uint(), launched: uint() },
         { description: `By desired state: ${desiredStates.join(', ')}.` },
       ),
-      assignments: unsignedInt(),
-      states: unsignedInt(),
-      failed: unsignedInt({ description: 'Units that have failed on at least one machine.' }),
-      flapping: unsignedInt({ description: 'Units that restart again and again on some machine.' }),
+      assignments: uint(),
+      states: uint(),
+      failed: uint({ description: 'Units that have failed on at least one machine.' }),
+      flapping: uint({ description: 'Units that restart again and again on some machine.' }),
       unhealthy: Type.Optional(
-        unsignedInt({ description: 'Units that fail their check on some machine. Absent: none.' }),
+        uint({ description: 'Units that fail their check on some machine. Absent: none.' }),
       ),
-      routes: Type.Optional(
-        unsignedInt({ description: 'The rows of `/v1/routes`. Absent: none.' }),
-      ),
+      routes: Type.Optional(uint({ description: 'The rows of `/v1/routes`. Absent: none.' })),
     }),
     policy: policyResponse,
     rebalance,
@@ -142,8 +140,8 @@ export const clusterResponse = Type.Object(
       Type.Array(
         Type.Object({
           group: Type.String({ description: 'A template, or a unit that is no instance.' }),
-          waiting: unsignedInt({ description: 'How many copies wait for their turn.' }),
-          of: unsignedInt({ description: 'How many copies are changed in turns.' }),
+          waiting: uint({ description: 'How many copies wait for their turn.' }),
+          of: uint({ description: 'How many copies are changed in turns.' }),
           why: nullable(reason, { description: 'What the first of them waits for.' }),
         }),
         { description: 'Rolling changes in which copies wait, if there are any. Sorted.' },
@@ -172,13 +170,13 @@ export const clusterResponse = Type.Object(
 
 const cause = Type.Object(
   {
-    code: stringEnum(causeCodes, { description: 'Later versions may add codes.' }),
+    code: enumOf(causeCodes, { description: 'Later versions may add codes.' }),
     key: Type.String({ description: 'Identifies the cause as long as it lasts. Do not parse it.' }),
     title: reason,
     why: Type.String({ description: 'For people. It can have several lines.' }),
     remedy: Type.Optional(Type.String({ description: 'What a person can do about it.' })),
     units: Type.Array(Type.String(), { description: 'The first 20 units that it concerns.' }),
-    unitCount: unsignedInt({ description: 'How many units it concerns.' }),
+    unitCount: uint({ description: 'How many units it concerns.' }),
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
     project: Type.Optional(Type.String({ description: 'The project whose rollout it stops.' })),
     since: nullable(Type.Number(), { description: 'In ms since the epoch. null: not known.' }),
@@ -195,7 +193,7 @@ const cause = Type.Object(
 export const causesResponse = Type.Object(
   {
     revision,
-    total: unsignedInt({ description: 'How many causes there are. 0: all is well.' }),
+    total: uint({ description: 'How many causes there are. 0: all is well.' }),
     causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
     votes: Type.Optional(votes),
     silentSince,

@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
-import { unsignedInt } from './schema.ts';
+import { uint } from './schema.ts';
 
 /** Fields that several responses share. Later versions may add fields to any response. */
 
-export const revision = unsignedInt({
+export const revision = uint({
   description: "etcd's revision that the answer is made from.",
 });
 
@@ -25,7 +25,7 @@ export const origin = Type.Object(
     commit: Type.Optional(
       Type.String({ description: 'The git commit that the unit file came from, if it is known.' }),
     ),
-    at: Type.Optional(unsignedInt({ description: 'In ms since the epoch, if it was recorded.' })),
+    at: Type.Optional(uint({ description: 'In ms since the epoch, if it was recorded.' })),
   },
   { title: 'Origin', description: 'Who made the latest change.' },
 );
@@ -33,7 +33,7 @@ export const origin = Type.Object(
 /** The fields of a long list that has only changed rows. @param key - what identifies a row */
 export const incrementalListFields = (key: string) => ({
   since: Type.Optional(
-    unsignedInt({
+    uint({
       description:
         'The list has only rows that have changed since this revision. Absent: it has all.',
     }),

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { credentialNameProblem } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */
@@ -16,7 +16,7 @@ export const namesResponse = Type.Object(
         name: Type.String(),
         isGroup: Type.Boolean({ description: 'It is the name of all instances of a template.' }),
         address: Type.String(),
-        ports: Type.Array(Type.Object({ port: unsignedInt(), protocol: Type.String() })),
+        ports: Type.Array(Type.Object({ port: uint(), protocol: Type.String() })),
         unit,
         machine,
         isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
@@ -71,7 +71,7 @@ export const credentialsListResponse = Type.Object(
     credentials: Type.Array(
       Type.Object({
         name: Type.String(),
-        size: unsignedInt({ description: 'In bytes.' }),
+        size: uint({ description: 'In bytes.' }),
         origin,
         units,
       }),
@@ -103,7 +103,7 @@ export const credentialWrittenResponse = Type.Object(
   {
     revision,
     name: Type.String(),
-    result: stringEnum(['created', 'updated', 'unchanged', 'removed']),
+    result: enumOf(['created', 'updated', 'unchanged', 'removed']),
     warnings: Type.Optional(
       Type.Array(Type.String(), { description: 'Units that cannot start with this value.' }),
     ),
@@ -112,19 +112,19 @@ export const credentialWrittenResponse = Type.Object(
 );
 
 export const credentialValueResponse = Type.Object(
-  { revision: unsignedInt({ description: 'When the value was set.' }), value },
+  { revision: uint({ description: 'When the value was set.' }), value },
   { title: 'CredentialValue' },
 );
 
 const proxyLoading = Type.Object(
   {
-    valueRevision: unsignedInt({ description: 'When the value was set.' }),
+    valueRevision: uint({ description: 'When the value was set.' }),
     unused: nullable(Type.String({ description: 'For people: why no proxy loads it now.' })),
     machines: Type.Array(
       Type.Object({
         machine,
         hostname: nullable(Type.String()),
-        state: stringEnum(['waiting', 'loaded', 'refused', 'skipped'], {
+        state: enumOf(['waiting', 'loaded', 'refused', 'skipped'], {
           description: '`skipped`: the machine is absent or away.',
         }),
         reason: nullable(reason),
@@ -141,7 +141,7 @@ export const credentialRestartsResponse = Type.Object(
       Type.Object({
         unit,
         machine,
-        state: stringEnum(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
+        state: enumOf(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
           description:
             '`stuck`: its turn does not come by itself. `skipped`: it does not run, or its machine is absent.',
         }),

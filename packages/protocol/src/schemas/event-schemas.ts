@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machineId } from './requests.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 import { eventTypes } from './event.ts';
 
 const position = 'A revision, or the `id` of an event.';
@@ -13,7 +13,7 @@ export const eventsQuery = Type.Object({
     }),
   ),
   follow: Type.Optional(
-    stringEnum(['true', 'false'], {
+    enumOf(['true', 'false'], {
       description: '`false`: the stream ends with the latest event.',
       default: 'true',
     }),
@@ -22,7 +22,7 @@ export const eventsQuery = Type.Object({
     Type.Array(Type.String(), { description: 'Names or patterns, such as `web@*.service`.' }),
   ),
   machine: Type.Optional(Type.Array(machineId, { description: 'Ids of machines.' })),
-  type: Type.Optional(Type.Array(stringEnum(eventTypes), { description: 'Types of events.' })),
+  type: Type.Optional(Type.Array(enumOf(eventTypes), { description: 'Types of events.' })),
 });
 
 export const eventsHeaders = Type.Object({
@@ -35,13 +35,13 @@ export const eventsHeaders = Type.Object({
 export const eventResponse = Type.Object(
   {
     id: Type.String({ description: '`REVISION.INDEX`. Send it as `after` to continue after it.' }),
-    revision: unsignedInt({
+    revision: uint({
       description: "etcd's revision. All events of one transaction share it.",
     }),
-    index: unsignedInt({
+    index: uint({
       description: 'Position in the transaction. Not every position has an event.',
     }),
-    type: stringEnum(eventTypes, {
+    type: enumOf(eventTypes, {
       description: 'Ignore unknown types: later versions may have more.',
     }),
     time: nullable(Type.Number(), {

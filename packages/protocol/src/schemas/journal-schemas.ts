@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { journalQuery } from './queries.ts';
 import { machineId, unitName } from './requests.ts';
-import { unsignedInt, nullable } from './schema.ts';
+import { nullable, uint } from './schema.ts';
 
 const { lines, follow, since, until, grep } = journalQuery.properties;
 
@@ -10,10 +10,10 @@ const cursor = Type.String({
   pattern: '^[\\w=;]{1,256}$',
   fault: () => 'must be a cursor of journalctl(1)',
 });
-const microseconds = unsignedInt({
+const microseconds = uint({
   description: "Microseconds since the epoch, on the machine's clock.",
 });
-const milliseconds = unsignedInt({ description: 'Milliseconds since the epoch.' });
+const milliseconds = uint({ description: 'Milliseconds since the epoch.' });
 const fields = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What `journalctl -o json` prints.',
 });
@@ -46,7 +46,7 @@ export const journalRequest = Type.Object(
     project: Type.Optional(Type.String({ description: 'Only its units.', maxLength: 300 })),
     machine: Type.Optional(machineId),
     lines: Type.Optional(
-      nullable(unsignedInt({ maximum: 999_999_999 }), {
+      nullable(uint({ maximum: 999_999_999 }), {
         description: 'How many of the latest entries each machine sends. null: all. Absent: 10.',
       }),
     ),

@@ -1,16 +1,16 @@
 import * as Type from '@sinclair/typebox';
 import { maxProjectUnits } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, strictObject } from './schema.ts';
+import { nullable, strictObject, uint } from './schema.ts';
 
-const port = unsignedInt({ maximum: 65_535 });
+const port = uint({ maximum: 65_535 });
 const texts = (maxItems: number, description: string) =>
   Type.Array(Type.String({ maxLength: 255 }), { maxItems, description });
 
 const quota = {
-  memoryBytes: unsignedInt({ description: 'The sum of `MemoryMax=`.' }),
-  milliCpus: unsignedInt({ description: 'The sum of `CPUQuota=`, in thousandths of a CPU.' }),
-  units: unsignedInt({ description: 'The number of units, without templates.' }),
+  memoryBytes: uint({ description: 'The sum of `MemoryMax=`.' }),
+  milliCpus: uint({ description: 'The sum of `CPUQuota=`, in thousandths of a CPU.' }),
+  units: uint({ description: 'The number of units, without templates.' }),
 };
 const lists = {
   hosts: texts(1000, 'The hosts that `Route=` may name.'),
@@ -25,7 +25,7 @@ export const limitsRequest = strictObject(
   {
     memoryBytes: Type.Optional(quota.memoryBytes),
     milliCpus: Type.Optional(quota.milliCpus),
-    units: Type.Optional(unsignedInt({ maximum: maxProjectUnits })),
+    units: Type.Optional(uint({ maximum: maxProjectUnits })),
     ports: Type.Optional(Type.Array(strictObject({ first: port, last: port }), { maxItems: 32 })),
     hosts: Type.Optional(lists.hosts),
     machines: Type.Optional(lists.machines),
@@ -47,7 +47,7 @@ const limits = Type.Object(
     ...lists,
     origin,
     used: Type.Object(quota),
-    eligibleMachines: unsignedInt({ description: 'How many present machines may run its units.' }),
+    eligibleMachines: uint({ description: 'How many present machines may run its units.' }),
     withoutPortFilter: Type.Array(Type.Object({ id: Type.String(), hostname: Type.String() }), {
       description: 'Those of them whose systemd ignores `SocketBindDeny=`.',
     }),

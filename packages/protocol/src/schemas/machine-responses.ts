@@ -7,7 +7,7 @@ import {
   silentSince,
 } from './common-responses.ts';
 import { task } from './move-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 
 const resource = (description: string): Type.TNumber => Type.Number({ description, minimum: 0 });
 
@@ -73,7 +73,7 @@ export const machineResponse = Type.Object(
     }),
     cordon,
     task,
-    units: unsignedInt({ description: 'How many units are assigned to it.' }),
+    units: uint({ description: 'How many units are assigned to it.' }),
   },
   { title: 'Machine' },
 );
@@ -86,7 +86,7 @@ export const absentMachine = Type.Object(
         description: 'Only in `/v1/cluster`. null: this musterd does not know it.',
       }),
     ),
-    units: unsignedInt({ description: 'How many units are still assigned to it.' }),
+    units: uint({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
     loss: nullable(
       Type.Object({
@@ -119,7 +119,7 @@ export const machineNamesResponse = Type.Object(
     machines: Type.Array(
       Type.Object({
         id: machine,
-        state: stringEnum(['present', 'absent', 'former'], {
+        state: enumOf(['present', 'absent', 'former'], {
           description: '`former`: it is absent, and has no records and no valid certificate.',
         }),
         hostname: Type.Optional(Type.String({ description: 'Its latest known host name.' })),
@@ -171,7 +171,7 @@ export const lossesAcceptedResponse = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        result: stringEnum(['accepted', 'present', 'unknown'], {
+        result: enumOf(['accepted', 'present', 'unknown'], {
           description: '`present`: it is not absent. `unknown`: nothing is stored about it.',
         }),
       }),
@@ -184,7 +184,7 @@ export const lossesAcceptedResponse = Type.Object(
 export const machineForgottenResponse = Type.Object(
   {
     machine,
-    result: stringEnum(['forgotten', 'pending', 'unknown'], {
+    result: enumOf(['forgotten', 'pending', 'unknown'], {
       description:
         '`pending`: the leader will remove it. `unknown`: nothing is stored about the machine.',
     }),

@@ -1,11 +1,11 @@
 import * as Type from '@sinclair/typebox';
 import { departures, drainStates, moveOrders, rebootStates } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 
 /** The schemas for moves of units between machines, and for drains. */
 
-const order = stringEnum(moveOrders, {
+const order = enumOf(moveOrders, {
   description:
     '`successor-first`: the old copy runs until the new one is up. `stop-first`: it ends before.',
 });
@@ -49,7 +49,7 @@ export const movesResponse = Type.Object(
 export const moveBegunResponse = Type.Object(
   {
     revision,
-    result: stringEnum(['begun', 'there', 'noted'], {
+    result: enumOf(['begun', 'there', 'noted'], {
       description:
         '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
     }),
@@ -62,7 +62,7 @@ export const moveBegunResponse = Type.Object(
   { title: 'MoveBegun' },
 );
 
-const state = stringEnum([...new Set([...drainStates, ...rebootStates])], {
+const state = enumOf([...new Set([...drainStates, ...rebootStates])], {
   description:
     '`drained`: every unit that could go has left the machine. A reboot is `waiting`, `draining`, `rebooting` and then `checking`.',
 });
@@ -70,7 +70,7 @@ const state = stringEnum([...new Set([...drainStates, ...rebootStates])], {
 /** A machine's drain or reboot, as the list of machines shows it. */
 export const task = nullable(
   Type.Object({
-    type: stringEnum(['drain', 'reboot']),
+    type: enumOf(['drain', 'reboot']),
     state,
     since: Type.Number({ description: 'When this state began, in ms since the epoch.' }),
     origin,
@@ -82,13 +82,13 @@ export const drainResponse = Type.Object(
   {
     revision,
     machine,
-    task: nullable(stringEnum(['drain', 'reboot']), {
+    task: nullable(enumOf(['drain', 'reboot']), {
       description: 'null: the machine is not drained. `units` shows what would become of them.',
     }),
     state: nullable(state),
     since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
-    moved: unsignedInt({ description: 'How many units have left the machine.' }),
-    of: unsignedInt({ description: 'How many units have left it, or can still go.' }),
+    moved: uint({ description: 'How many units have left the machine.' }),
+    of: uint({ description: 'How many units have left it, or can still go.' }),
     why: nullable(Type.String(), { description: 'What the drain waits for, as one phrase.' }),
     obstacle: Type.Optional(
       nullable(Type.String(), {
@@ -98,7 +98,7 @@ export const drainResponse = Type.Object(
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        type: stringEnum(departures, {
+        type: enumOf(departures, {
           description:
             '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
         }),
@@ -139,7 +139,7 @@ export const drainBegunResponse = Type.Object(
     revision,
     machine,
     isPresent: Type.Boolean({ description: 'false: the drain begins when the machine is there.' }),
-    result: stringEnum(['begun', 'joined'], {
+    result: enumOf(['begun', 'joined'], {
       description: '`joined`: it was being drained already.',
     }),
     getGoodFile,

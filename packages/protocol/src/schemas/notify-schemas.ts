@@ -1,15 +1,15 @@
 import * as Type from '@sinclair/typebox';
 import { maxNotifyAfterMs, notifyFormats } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject, uint } from './schema.ts';
 
 export const notifyRequest = strictObject(
   {
     webhook: Type.Optional(Type.String({ description: 'A URL. It replaces `unit`.' })),
     unit: Type.Optional(Type.String({ description: 'A loaded service. It replaces `webhook`.' })),
     heartbeat: Type.Optional(nullable(Type.String(), { description: 'A URL. null removes it.' })),
-    format: Type.Optional(stringEnum(notifyFormats)),
-    afterMs: Type.Optional(unsignedInt({ maximum: maxNotifyAfterMs })),
+    format: Type.Optional(enumOf(notifyFormats)),
+    afterMs: Type.Optional(uint({ maximum: maxNotifyAfterMs })),
   },
   { description: 'A setting that is left out stays as it is.' },
 );
@@ -21,8 +21,8 @@ export const notifyResponse = Type.Object({
       hasWebhook: Type.Boolean(),
       unit: nullable(Type.String()),
       hasHeartbeat: Type.Boolean(),
-      format: stringEnum(notifyFormats),
-      afterMs: unsignedInt(),
+      format: enumOf(notifyFormats),
+      afterMs: uint(),
       origin,
     }),
     { description: 'null: notifications are off.' },
@@ -30,7 +30,7 @@ export const notifyResponse = Type.Object({
   open: Type.Array(Type.Object({ key: Type.String(), code: Type.String(), title: Type.String() }), {
     description: 'The causes that have begun and not ended.',
   }),
-  unsent: unsignedInt({ description: 'The number of changes that are not delivered yet.' }),
+  unsent: uint({ description: 'The number of changes that are not delivered yet.' }),
   failure: nullable(Type.Object({ why: Type.String(), since: Type.Number() })),
   silentSince,
 });
@@ -38,7 +38,7 @@ export const notifyResponse = Type.Object({
 export const notifyTestResponse = Type.Object({
   calls: Type.Array(
     Type.Object({
-      target: stringEnum(['webhook', 'unit', 'heartbeat']),
+      target: enumOf(['webhook', 'unit', 'heartbeat']),
       failure: nullable(Type.String(), { description: 'null: the call has succeeded.' }),
     }),
   ),

@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
-import { unsignedInt, nullable, strictObject, requestList, stringEnum } from './schema.ts';
+import { enumOf, nullable, requestList, strictObject, uint } from './schema.ts';
 
 /** The schemas for projects, which are directories of unit files that are applied as a whole. */
 
@@ -19,7 +19,7 @@ const wantedUnit = strictObject({
   file: Type.Optional(
     Type.String({ description: 'Without it, an instance has the file of its template.' }),
   ),
-  desiredState: stringEnum(desiredStates),
+  desiredState: enumOf(desiredStates),
   isCounted: flag('For a template: `units` has all the instances that it should have.'),
 });
 
@@ -33,7 +33,7 @@ export const projectRequest = strictObject(
       }),
     ),
     undo: Type.Optional(
-      unsignedInt({
+      uint({
         description:
           'Brings back the units of this revision. 0: of the last completed one before the present.',
       }),
@@ -51,7 +51,7 @@ export const projectRequest = strictObject(
     bringsFiles,
     prune: flag('Destroys units of the project that are not among `units`.'),
     most: Type.Optional(
-      unsignedInt({
+      uint({
         description: 'How many `prune` may destroy. Default: half of the project, or 2.',
       }),
     ),
@@ -59,7 +59,7 @@ export const projectRequest = strictObject(
     reset: flag('Also undoes what was changed by hand.'),
     force: flag('Accepts options of `[X-Fleet]` that look misspelt.'),
     base: Type.Optional(
-      unsignedInt({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
+      uint({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
     ),
     sync: Type.Optional(
       strictObject(
@@ -76,10 +76,10 @@ export const projectRequest = strictObject(
 );
 
 const source = {
-  number: unsignedInt({ description: 'The revision of the project, from 1.' }),
+  number: uint({ description: 'The revision of the project, from 1.' }),
   origin,
   subject: nullable(Type.String(), { description: "The first line of the commit's message." }),
-  restores: nullable(unsignedInt(), {
+  restores: nullable(uint(), {
     description: 'For an undo: the revision that it brings back.',
   }),
 };
@@ -87,24 +87,24 @@ const source = {
 const unitChange = Type.Object(
   {
     unit: Type.String(),
-    action: stringEnum(['create', 'update', 'destroy', 'leave', 'keep'], {
+    action: enumOf(['create', 'update', 'destroy', 'leave', 'keep'], {
       description:
         '`leave`: the directory does not have it, and it stays without `prune`. `keep`: it was changed by hand, and stays so without `reset`.',
     }),
-    from: nullable(stringEnum(desiredStates), {
+    from: nullable(enumOf(desiredStates), {
       description: 'Its desired state. null: it is absent.',
     }),
-    to: nullable(stringEnum(desiredStates), { description: 'The same after the rollout.' }),
+    to: nullable(enumOf(desiredStates), { description: 'The same after the rollout.' }),
     isAdopted: Type.Boolean({ description: 'It is taken over from others.' }),
     isRestarted: Type.Boolean(),
     isGlobal: Type.Boolean(),
-    atOnce: nullable(unsignedInt(), {
+    atOnce: nullable(uint(), {
       description:
         'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
     }),
     way: Type.Optional(
       Type.Object(
-        { order: stringEnum(restartOrders), reason: Type.String() },
+        { order: enumOf(restartOrders), reason: Type.String() },
         {
           description: 'For the restart of the only instance of a unit with a check: how, and why.',
         },
@@ -150,7 +150,7 @@ export const projectPlanResponse = Type.Object(
     revision,
     project: projectName,
     id: Type.String({ description: 'The same as long as the same would be done to each unit.' }),
-    base: unsignedInt({ description: 'The present revision of the project. 0: it is new.' }),
+    base: uint({ description: 'The present revision of the project. 0: it is new.' }),
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
     isHeld: Type.Optional(
@@ -196,14 +196,14 @@ const rollout = {
     nullable(Type.String(), { description: 'Identifies the units that a sync brought last.' }),
   ),
   ...source,
-  state: stringEnum(['rolling', 'stuck', 'done'], {
+  state: enumOf(['rolling', 'stuck', 'done'], {
     description: '`stuck`: something is left to do, and nothing is under way.',
   }),
   why: nullable(Type.String(), { description: 'What it waits for, as one phrase.' }),
   stuckAt: Type.Optional(
     Type.Object(
       {
-        code: stringEnum(['failed', 'blocked', 'waiting', 'leader-too-old']),
+        code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
         unit: nullable(Type.String(), { description: 'The unit whose `state` the code is.' }),
       },
       { description: 'Only if it is stuck: `why` for programs.' },
@@ -237,7 +237,7 @@ const failure = Type.Object(
     rollback: Type.Optional(
       Type.Object(
         {
-          state: stringEnum(['changing', 'done', 'failed']),
+          state: enumOf(['changing', 'done', 'failed']),
           reason: nullable(reason),
         },
         { description: 'How the unit fares with its last good file. Absent: it has not got it.' },
@@ -251,14 +251,14 @@ export const rolloutResponse = Type.Object(
   {
     revision,
     ...rollout,
-    completed: Type.Array(unsignedInt(), {
+    completed: Type.Array(uint(), {
       description: 'The stored revisions that were completed.',
     }),
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        to: nullable(stringEnum(desiredStates), { description: 'null: it is destroyed.' }),
-        state: stringEnum(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
+        to: nullable(enumOf(desiredStates), { description: 'null: it is destroyed.' }),
+        state: enumOf(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
           description:
             "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it is somebody else's, or it has to run and does not.",
         }),
@@ -285,11 +285,11 @@ export const revisionsResponse = Type.Object(
     revisions: Type.Array(
       Type.Object({
         ...source,
-        state: stringEnum(['rolling', 'stuck', 'done', 'superseded'], {
+        state: enumOf(['rolling', 'stuck', 'done', 'superseded'], {
           description: '`superseded`: another revision came before it was completed.',
         }),
-        units: unsignedInt({ description: 'How many units it has.' }),
-        changed: unsignedInt({ description: 'How many units it creates, changes or destroys.' }),
+        units: uint({ description: 'How many units it has.' }),
+        changed: uint({ description: 'How many units it creates, changes or destroys.' }),
       }),
       { description: 'The last 10 and the last completed one, oldest first.' },
     ),

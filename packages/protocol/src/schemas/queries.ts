@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { quoted } from './quoted.ts';
 import { machineId } from './requests.ts';
-import { unsignedInt, stringEnum } from './schema.ts';
+import { enumOf, uint } from './schema.ts';
 
 /** The parameters that follow the `?` of a URL. All of them are optional. */
 
@@ -23,7 +23,7 @@ export const journalQuery = Type.Object({
     }),
   ),
   follow: Type.Optional(
-    stringEnum(['true', 'false'], {
+    enumOf(['true', 'false'], {
       description: '`true`: the answer goes on with new lines.',
       default: 'false',
       fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
@@ -68,7 +68,7 @@ export const inspectQuery = Type.Object({
 /** The query parameters of `GET /v1/machines/{id}/drain`. */
 export const drainQuery = Type.Object({
   force: Type.Optional(
-    stringEnum(['true', 'false'], {
+    enumOf(['true', 'false'], {
       description: '`true`: what a forced drain would do.',
       default: 'false',
       fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
@@ -88,13 +88,13 @@ export const rebootQuery = Type.Object({
 
 export const listQuery = Type.Object({
   afterRevision: Type.Optional(
-    unsignedInt({
+    uint({
       description:
         'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
     }),
   ),
   newerThan: Type.Optional(
-    unsignedInt({
+    uint({
       description:
         'The answer comes when the store has changed since this revision, or after 20 seconds.',
     }),
@@ -104,7 +104,7 @@ export const listQuery = Type.Object({
 export const longListQuery = Type.Object({
   ...listQuery.properties,
   since: Type.Optional(
-    unsignedInt({
+    uint({
       description:
         'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
     }),

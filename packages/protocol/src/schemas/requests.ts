@@ -3,7 +3,7 @@ import { checkUnitName, desiredStates } from '@muster/core';
 import { policyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
-import { unsignedInt, nullable, strictObject, requestList, stringEnum } from './schema.ts';
+import { enumOf, nullable, requestList, strictObject, uint } from './schema.ts';
 
 /** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
 
@@ -36,7 +36,7 @@ const unitFields = {
     }),
   ),
   desiredState: Type.Optional(
-    stringEnum(desiredStates, {
+    enumOf(desiredStates, {
       description:
         '`inactive`: the unit is only stored. `loaded`: a machine has its unit file. `launched`: a machine runs it. Without it a new unit is `inactive`, and others stay as they are.',
     }),
@@ -123,7 +123,7 @@ export const destroyRequest = strictObject(
 export const waitRequest = strictObject(
   {
     units: requestList(unitName),
-    until: stringEnum(['launched', 'loaded', 'inactive', 'absent'], {
+    until: enumOf(['launched', 'loaded', 'inactive', 'absent'], {
       description: '`absent`: the unit is destroyed, and has ended on its machines.',
     }),
     machines: Type.Optional(
@@ -134,7 +134,7 @@ export const waitRequest = strictObject(
     afterRevision: Type.Optional(
       // null is accepted as well, for old clients.
       Type.Unsafe<number>(
-        nullable(unsignedInt(), {
+        nullable(uint(), {
           description: 'A revision that a write returned. Older states do not count.',
         }),
       ),
@@ -145,7 +145,7 @@ export const waitRequest = strictObject(
           'true: the rolling changes of the units have to be complete. false: in a failed change, a copy with its last good file is enough.',
       }),
     ),
-    timeoutMs: Type.Optional(nullable(unsignedInt(), { description: 'Absent or null: no limit.' })),
+    timeoutMs: Type.Optional(nullable(uint(), { description: 'Absent or null: no limit.' })),
   },
   { title: 'WaitRequest' },
 );
@@ -214,12 +214,12 @@ export const policyPatch = strictObject(
 export const rebalanceRequest = strictObject(
   {
     limit: Type.Optional(
-      nullable(unsignedInt({ minimum: 1 }), {
+      nullable(uint({ minimum: 1 }), {
         description: 'The largest number of moves. Absent or null: no limit.',
       }),
     ),
     atOnce: Type.Optional(
-      unsignedInt({
+      uint({
         minimum: 1,
         default: 1,
         description: 'How many moves may be under way at once.',

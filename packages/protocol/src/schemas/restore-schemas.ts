@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { acceptanceOutcomes, holdStates } from '@muster/core/recovery';
 import { machine, revision, silentSince } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
-import { nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject } from './schema.ts';
 
 const mark = (description: string) => Type.Optional(Type.Literal(true, { description }));
 const names = (description: string) => Type.Array(Type.String(), { description });
@@ -12,13 +12,13 @@ const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in h
 const copy = Type.Object({
   unit: Type.String(),
   machine: nullable(machine, { description: 'null: the leader has yet to choose one.' }),
-  outcome: stringEnum(acceptanceOutcomes, {
+  outcome: enumOf(acceptanceOutcomes, {
     description:
       '`kept-…`: the copy is left alone, because the cluster lacks the unit, has another text, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the hold.',
   }),
   kept: Type.Optional(
     Type.Object(
-      { hash, desiredState: stringEnum(['loaded', 'launched']) },
+      { hash, desiredState: enumOf(['loaded', 'launched']) },
       { description: 'What the machine keeps. Absent: it keeps no copy.' },
     ),
   ),
@@ -36,7 +36,7 @@ export const restoreResponse = Type.Object(
         id: Type.String(),
         savedAt: time,
         at: time,
-        hold: stringEnum(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
+        hold: enumOf(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
       }),
       { description: 'null: muster has never restored this cluster.' },
     ),

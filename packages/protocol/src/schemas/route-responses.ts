@@ -1,14 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 const time = Type.Number({ description: 'In ms since the epoch.' });
 
 const certificate = Type.Object(
   {
-    state: stringEnum(certificateStates, {
+    state: enumOf(certificateStates, {
       description: '`expiring`: less than a sixth of its lifetime is left.',
     }),
     credential: nullable(Type.String(), { description: 'The credential that holds it.' }),
@@ -17,7 +17,7 @@ const certificate = Type.Object(
     }),
     notAfter: nullable(time),
     order: nullable(
-      Type.Object({ attempts: unsignedInt(), nextAt: time, problem: nullable(Type.String()) }),
+      Type.Object({ attempts: uint(), nextAt: time, problem: nullable(Type.String()) }),
       { description: 'The attempts since the last certificate was stored. null: there are none.' },
     ),
     summary: Type.String({ description: 'For people: `acme, 89 days left`.' }),
@@ -36,14 +36,14 @@ const route = Type.Object(
     isPlain: Type.Boolean({ description: 'It has `http://`.' }),
     project: nullable(Type.String(), { description: 'The project that owns the host.' }),
     units: Type.Array(Type.String(), { description: 'A template stands for its instances.' }),
-    up: unsignedInt({ description: 'Copies that are up.' }),
-    wanted: unsignedInt({ description: 'All copies, and launched units that have none yet.' }),
+    up: uint({ description: 'Copies that are up.' }),
+    wanted: uint({ description: 'All copies, and launched units that have none yet.' }),
     copies: Type.Array(
       Type.Object({
         unit: Type.String(),
         machine,
         address: Type.String(),
-        port: nullable(unsignedInt(), { description: 'null: its machine has not chosen one yet.' }),
+        port: nullable(uint(), { description: 'null: its machine has not chosen one yet.' }),
         isUp: Type.Boolean(),
         getsRequests: Type.Boolean({ description: 'It is up, or unhealthy while none is up.' }),
       }),
@@ -59,13 +59,13 @@ const route = Type.Object(
 const proxy = Type.Object(
   {
     machine,
-    state: stringEnum(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
+    state: enumOf(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
     problem: nullable(Type.String(), { description: 'Why musterd cannot keep it current.' }),
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
       description: 'Credentials whose present values HAProxy has refused.',
     }),
     unreachable: Type.Optional(
-      Type.Array(Type.Object({ unit: Type.String(), machine, port: unsignedInt() }), {
+      Type.Array(Type.Object({ unit: Type.String(), machine, port: uint() }), {
         description: 'Copies that are up, and to which its machine cannot connect.',
       }),
     ),

@@ -1,14 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { machineId, unitName } from './requests.ts';
-import { unsignedInt, strictObject, requestList, stringEnum } from './schema.ts';
+import { enumOf, requestList, strictObject, uint } from './schema.ts';
 
 export const runQuery = Type.Object({ machine: Type.Optional(machineId) });
 
 export const localRunsQuery = Type.Object({ unit: unitName });
 
 export const windowSize = strictObject({
-  rows: unsignedInt({ maximum: 65_535 }),
-  columns: unsignedInt({ maximum: 65_535 }),
+  rows: uint({ maximum: 65_535 }),
+  columns: uint({ maximum: 65_535 }),
 });
 
 /** The request that starts a `musterctl run`. It is sent in the frame `open`. */
@@ -19,11 +19,11 @@ export const runRequest = strictObject({
   work: Type.Union(
     [
       strictObject({
-        type: stringEnum(['command']),
+        type: enumOf(['command']),
         words: requestList(Type.String(), { minItems: 1 }),
       }),
-      strictObject({ type: stringEnum(['own-command']) }),
-      strictObject({ type: stringEnum(['job']) }),
+      strictObject({ type: enumOf(['own-command']) }),
+      strictObject({ type: enumOf(['job']) }),
     ],
     { fault: () => 'must have the type "job", "own-command", or "command" with words' },
   ),
@@ -34,7 +34,7 @@ export const runRequest = strictObject({
     }),
   ),
   nohup: Type.Optional(Type.Boolean()),
-  timeoutMs: Type.Optional(unsignedInt({ minimum: 1 })),
+  timeoutMs: Type.Optional(uint({ minimum: 1 })),
   attachOnly: Type.Optional(Type.Boolean()),
 });
 

@@ -37,7 +37,7 @@ Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, v
 );
 
 /** Creates the schema of a string enum. */
-export function stringEnum<const Word extends string>(
+export function enumOf<const Word extends string>(
   values: readonly Word[],
   options: Type.SchemaOptions = {},
 ): Type.TUnsafe<Word> {
@@ -50,7 +50,7 @@ export function stringEnum<const Word extends string>(
 }
 
 /** Creates the schema of a non-negative safe integer. */
-export function unsignedInt(options: Type.IntegerOptions = {}): Type.TInteger {
+export function uint(options: Type.IntegerOptions = {}): Type.TInteger {
   return Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, ...options });
 }
 

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { serverOccupations, strayReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 
 const time = (description: string) =>
   nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
@@ -16,9 +16,9 @@ const report = Type.Object(
       Type.Object({
         version: Type.String(),
         isLearner: Type.Boolean(),
-        databaseBytes: unsignedInt({ description: 'The size of the file.' }),
-        usedBytes: unsignedInt({ description: 'The part of it that holds data.' }),
-        quotaBytes: unsignedInt(),
+        databaseBytes: uint({ description: 'The size of the file.' }),
+        usedBytes: uint({ description: 'The part of it that holds data.' }),
+        quotaBytes: uint(),
       }),
       { description: 'null: its etcd does not answer it, or it runs none.' },
     ),
@@ -37,7 +37,7 @@ const report = Type.Object(
     due: Type.Optional(
       Type.Object(
         {
-          work: stringEnum(['restart', 'defragment']),
+          work: enumOf(['restart', 'defragment']),
           problem: Type.Optional(reason),
           isForAlarm: Type.Optional(Type.Literal(true, { description: 'It frees a full etcd.' })),
         },
@@ -45,7 +45,7 @@ const report = Type.Object(
       ),
     ),
     strays: Type.Optional(
-      Type.Array(Type.Object({ reason: stringEnum(strayReasons), address: Type.String() }), {
+      Type.Array(Type.Object({ reason: enumOf(strayReasons), address: Type.String() }), {
         description: 'Machines of the cluster that answer it, but do not follow its store.',
       }),
     ),
@@ -65,22 +65,20 @@ const server = Type.Object(
         answers: Type.Boolean(),
         hasLeader: Type.Boolean(),
         version: nullable(Type.String()),
-        databaseBytes: nullable(unsignedInt()),
+        databaseBytes: nullable(uint()),
       }),
       { description: 'Its member of etcd, as the asked machine sees it. null: it has none.' },
     ),
     health: nullable(report, { description: 'null: its musterd does not report.' }),
-    busy: Type.Optional(
-      stringEnum(serverOccupations, { description: 'Why it need not answer now.' }),
-    ),
+    busy: Type.Optional(enumOf(serverOccupations, { description: 'Why it need not answer now.' })),
   },
   { title: 'Server' },
 );
 
 export const votes = Type.Object(
   {
-    voters: unsignedInt(),
-    answering: unsignedInt({ description: 'The voters that answer, and are not cut off.' }),
+    voters: uint(),
+    answering: uint({ description: 'The voters that answer, and are not cut off.' }),
     hasLeader: Type.Boolean({ description: 'false: etcd takes no reads and writes.' }),
   },
   { title: 'Votes' },
@@ -100,8 +98,8 @@ export const etcdMaintenanceResponse = Type.Object(
     next: nullable(
       Type.Object({
         machine,
-        work: stringEnum(['restart', 'defragment']),
-        state: stringEnum(['due', 'working', 'unconfirmed', 'blocked', 'failed'], {
+        work: enumOf(['restart', 'defragment']),
+        state: enumOf(['due', 'working', 'unconfirmed', 'blocked', 'failed'], {
           description: '`unconfirmed` and `failed` wait for a POST.',
         }),
         why: nullable(reason),

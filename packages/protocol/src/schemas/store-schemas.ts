@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { noticeOutcomes } from '@muster/core/recovery';
-import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject, uint } from './schema.ts';
 
 export const signedNotice = strictObject(
   {
@@ -12,21 +12,18 @@ export const signedNotice = strictObject(
 
 export const storeReportResponse = Type.Object({
   cluster: nullable(Type.String()),
-  restore: nullable(Type.Object({ id: Type.String(), firstRevision: unsignedInt() }), {
+  restore: nullable(Type.Object({ id: Type.String(), firstRevision: uint() }), {
     description: 'The restore that has made the store which the machine trusts.',
   }),
   notice: nullable(signedNotice),
-  revision: unsignedInt({ description: 'The highest one that the machine has acted on.' }),
+  revision: uint({ description: 'The highest one that the machine has acted on.' }),
   isStoreWorking: Type.Boolean(),
   servers: Type.Array(Type.String(), { description: 'The IP addresses that it uses.' }),
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() })),
   health: nullable(Type.Object({}, { additionalProperties: true })),
-  data: nullable(
-    Type.Object({ revision: unsignedInt(), raftTerm: unsignedInt(), raftIndex: unsignedInt() }),
-    {
-      description: 'How new the data of its member of etcd is.',
-    },
-  ),
+  data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {
+    description: 'How new the data of its member of etcd is.',
+  }),
 });
 
-export const noticeResponse = Type.Object({ outcome: stringEnum(noticeOutcomes) });
+export const noticeResponse = Type.Object({ outcome: enumOf(noticeOutcomes) });

@@ -1,9 +1,9 @@
 import * as Type from '@sinclair/typebox';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable } from './schema.ts';
+import { nullable, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
-const time = unsignedInt({ description: 'In ms since the epoch.' });
+const time = uint({ description: 'In ms since the epoch.' });
 
 const run = Type.Object(
   {

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The digest that identifies a tree of `Files=`. */
@@ -13,8 +13,8 @@ export const treeDigest = Type.String({
 
 const treeFields = {
   digest: Type.String(),
-  bytes: unsignedInt({ description: 'The sum of the sizes of its files.' }),
-  files: unsignedInt(),
+  bytes: uint({ description: 'The sum of the sizes of its files.' }),
+  files: uint(),
   isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
   needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
   downloads: Type.Array(Type.String(), {
@@ -33,7 +33,7 @@ export const treesResponse = Type.Object(
       Type.Object({
         ...treeFields,
         keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
-        machines: unsignedInt({ description: 'How many machines have it, keepers included.' }),
+        machines: uint({ description: 'How many machines have it, keepers included.' }),
         usedBy: Type.Array(
           Type.Object({
             unit: Type.String({ description: 'A template stands for its instances.' }),
@@ -70,14 +70,14 @@ export const treeStoredResponse = Type.Object(
   {
     revision,
     digest: Type.String(),
-    machines: unsignedInt({ description: 'How many machines have it by now.' }),
+    machines: uint({ description: 'How many machines have it by now.' }),
     warnings: Type.Array(Type.String()),
   },
   { title: 'TreeStored' },
 );
 
 const local = Type.Optional(
-  stringEnum(['true', 'false'], {
+  enumOf(['true', 'false'], {
     description: 'true: the request is not passed on to another machine.',
   }),
 );

@@ -17,23 +17,23 @@ import {
   revision,
   silentSince,
 } from './common-responses.ts';
-import { unsignedInt, nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable, uint } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
-const desiredState = stringEnum(desiredStates, { description: 'What users asked for.' });
+const desiredState = enumOf(desiredStates, { description: 'What users asked for.' });
 const project = Type.Optional(
   Type.String({ description: 'The project that the unit belongs to, if there is one.' }),
 );
-const role = stringEnum(roles, {
+const role = enumOf(roles, {
   description:
     '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
 });
 
 const failures = Type.Object(
   {
-    attempts: unsignedInt({ description: 'How often the unit was moved because it had failed.' }),
-    limit: nullable(unsignedInt(), {
+    attempts: uint({ description: 'How often the unit was moved because it had failed.' }),
+    limit: nullable(uint(), {
       description: 'The largest number of attempts. null: no limit.',
     }),
     isExhausted: Type.Boolean({
@@ -49,23 +49,19 @@ export const unitResponse = Type.Object(
     name: unit,
     hash,
     desiredState,
-    currentState: stringEnum(desiredStates, {
+    currentState: enumOf(desiredStates, {
       description:
         "As fleet has it: `inactive` until a machine has carried out the latest request, then that request's state.",
     }),
     isGlobal: Type.Boolean({ description: 'It runs on all suitable machines (`Global=`).' }),
     description: nullable(Type.String(), { description: '`Description=` of the unit file.' }),
     machines: Type.Array(Type.Object({ machine, role }), { description: 'Sorted by machine.' }),
-    restarts: unsignedInt({
+    restarts: uint({
       description: 'Grows with each request to restart or stop it on all machines.',
     }),
-    perMachine: Type.Record(
-      Type.String(),
-      Type.Object({ restarts: unsignedInt(), starts: unsignedInt() }),
-      {
-        description: 'Requests for single machines, by machine id.',
-      },
-    ),
+    perMachine: Type.Record(Type.String(), Type.Object({ restarts: uint(), starts: uint() }), {
+      description: 'Requests for single machines, by machine id.',
+    }),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
     keptOn: Type.Optional(
       Type.Array(machine, { description: 'The machines that keep a copy since a restore.' }),
@@ -75,7 +71,7 @@ export const unitResponse = Type.Object(
       Type.String({ description: 'Only in the list: the machine with the data of a sticky unit.' }),
     ),
     origin,
-    revision: unsignedInt({ description: 'Changes with each change of the unit.' }),
+    revision: uint({ description: 'Changes with each change of the unit.' }),
   },
   { title: 'Unit' },
 );
@@ -91,8 +87,8 @@ export const unitsResponse = Type.Object(
 );
 
 const exitFields = {
-  code: stringEnum(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
-  status: unsignedInt({ description: 'The exit status, or the number of the signal.' }),
+  code: enumOf(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
+  status: uint({ description: 'The exit status, or the number of the signal.' }),
   option: Type.Optional(
     Type.String({
       description: '`ExecStartPre` or `ExecStartPost`, if the process is not the main one.',
@@ -102,7 +98,7 @@ const exitFields = {
 
 const check = Type.Object(
   {
-    status: stringEnum(checkStatuses, {
+    status: enumOf(checkStatuses, {
       description: '`pending`: this run has not passed yet, and `CheckStartSec=` is not over.',
     }),
     hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
@@ -134,8 +130,8 @@ const crash = Type.Object(
     invocationId: nullable(Type.String(), { description: 'Identifies the run in the journal.' }),
     result: Type.String({ description: "systemd's `Result` of that run." }),
     exit: Type.Optional(Type.Object(exitFields)),
-    ranMs: unsignedInt({ description: 'The time from its start to its end.' }),
-    upMs: unsignedInt({ description: 'The part of `ranMs` in which it was active.' }),
+    ranMs: uint({ description: 'The time from its start to its end.' }),
+    upMs: uint({ description: 'The part of `ranMs` in which it was active.' }),
   },
   {
     title: 'Crash',
@@ -148,7 +144,7 @@ export const stateResponse = Type.Object(
     unit,
     machine,
     condition: Type.Optional(
-      stringEnum(conditions, {
+      enumOf(conditions, {
         description:
           'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `unhealthy` (it is active, but fails its check), `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
       }),
@@ -167,18 +163,16 @@ export const stateResponse = Type.Object(
       }),
       { description: 'How the process that made a service fail has ended. null: none did.' },
     ),
-    flapping: nullable(unsignedInt(), {
+    flapping: nullable(uint(), {
       description:
         'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
     }),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
-    port: Type.Optional(
-      unsignedInt({ description: 'The port that the copy has for `Ports=auto`.' }),
-    ),
+    port: Type.Optional(uint({ description: 'The port that the copy has for `Ports=auto`.' })),
     kept: Type.Optional(
       Type.Object(
-        { desiredState: stringEnum(['loaded', 'launched'], { description: 'Its last order.' }) },
+        { desiredState: enumOf(['loaded', 'launched'], { description: 'Its last order.' }) },
         { description: 'The copy is from before a restore, and muster leaves it alone.' },
       ),
     ),
@@ -187,8 +181,8 @@ export const stateResponse = Type.Object(
       Type.Object(
         {
           path: Type.String({ description: 'Their destination, or a relative path.' }),
-          bytes: unsignedInt(),
-          totalBytes: unsignedInt(),
+          bytes: uint(),
+          totalBytes: uint(),
         },
         { description: 'The files that the unit waits for.' },
       ),
@@ -199,7 +193,7 @@ export const stateResponse = Type.Object(
     problemDetails: Type.Optional(
       Type.Object(
         {
-          code: stringEnum(
+          code: enumOf(
             ['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'],
             {
               description: 'Later versions may add codes.',
@@ -238,7 +232,7 @@ export const statesResponse = Type.Object(
           description: 'The absent machine that has the unit. null: none has it.',
         }),
         code: Type.Optional(
-          stringEnum(pendingCodes, {
+          enumOf(pendingCodes, {
             description: '`reason` for programs. Later versions may add codes.',
           }),
         ),
@@ -264,16 +258,16 @@ export const unitDetailResponse = Type.Object(
         machine,
         role,
         hash,
-        desiredState: stringEnum(['loaded', 'launched']),
-        restarts: unsignedInt(),
-        starts: unsignedInt(),
+        desiredState: enumOf(['loaded', 'launched']),
+        restarts: uint(),
+        starts: uint(),
         reason,
         heldBack: Type.Optional(
           Type.String({
             description: 'Only while a change of the unit has failed: which file it has, and why.',
           }),
         ),
-        revision: unsignedInt(),
+        revision: uint(),
       }),
       { description: "The leader's orders. Sorted by machine." },
     ),
@@ -285,10 +279,10 @@ export const unitDetailResponse = Type.Object(
 export const unitResult = Type.Object(
   {
     name: unit,
-    result: stringEnum(['created', 'updated', 'unchanged', 'conflict'], {
+    result: enumOf(['created', 'updated', 'unchanged', 'conflict'], {
       description: '`conflict`: others kept changing the unit, and nothing was written.',
     }),
-    revision: unsignedInt({ description: 'Of the write. 0 for a conflict.' }),
+    revision: uint({ description: 'Of the write. 0 for a conflict.' }),
     hash,
     desiredState,
     isGlobal: Type.Boolean(),
@@ -312,7 +306,7 @@ const isHeld = Type.Optional(
 
 export const unitsWrittenResponse = Type.Object(
   {
-    revision: unsignedInt({ description: 'The highest of all results.' }),
+    revision: uint({ description: 'The highest of all results.' }),
     units: Type.Array(unitResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -322,10 +316,10 @@ export const unitsWrittenResponse = Type.Object(
 export const destroyResult = Type.Object(
   {
     name: unit,
-    result: stringEnum(['destroyed', 'absent', 'conflict'], {
+    result: enumOf(['destroyed', 'absent', 'conflict'], {
       description: '`absent`: there was no such unit.',
     }),
-    revision: unsignedInt({ description: 'Of the write. 0 if nothing was written.' }),
+    revision: uint({ description: 'Of the write. 0 if nothing was written.' }),
     project,
     isSticky: Type.Optional(
       Type.Literal(true, { description: 'A unit of the same name returns to its machine.' }),
@@ -336,7 +330,7 @@ export const destroyResult = Type.Object(
 
 export const unitsDestroyedResponse = Type.Object(
   {
-    revision: unsignedInt({ description: 'The highest of all results.' }),
+    revision: uint({ description: 'The highest of all results.' }),
     units: Type.Array(destroyResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -346,7 +340,7 @@ export const unitsDestroyedResponse = Type.Object(
 const explanation = Type.Object(
   {
     unit,
-    status: stringEnum(['placed', 'pending', 'inactive', 'template', 'unreadable'], {
+    status: enumOf(['placed', 'pending', 'inactive', 'template', 'unreadable'], {
       description:
         '`placed`: a present machine has the unit. `pending`: it should run, but none has it. `unreadable`: one of its records cannot be parsed.',
     }),
@@ -355,7 +349,7 @@ const explanation = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        verdict: stringEnum(verdicts, { description: 'How the machine relates to the unit.' }),
+        verdict: enumOf(verdicts, { description: 'How the machine relates to the unit.' }),
         reason,
         blockedBy: Type.Optional(
           Type.String({ description: 'The unit that is in the way there.' }),

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { unsignedInt, nullable, strictObject, stringEnum } from './schema.ts';
+import { enumOf, nullable, strictObject, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
@@ -16,7 +16,7 @@ export const updateGroupName = Type.String({
 });
 
 const settings = {
-  slots: unsignedInt({
+  slots: uint({
     minimum: 1,
     maximum: 1000,
     description: 'How many machines may be out at once.',
@@ -30,7 +30,7 @@ const settings = {
       description: 'Such as `Sat 02:00/4h Europe/Berlin`. null: at any time.',
     },
   ),
-  settleMs: unsignedInt({ description: 'How long a machine has to be well after its reboot.' }),
+  settleMs: uint({ description: 'How long a machine has to be well after its reboot.' }),
 };
 
 export const updateGroupPatch = strictObject(
@@ -70,8 +70,8 @@ export const updatesResponse = Type.Object(
         }),
         bootId: nullable(Type.String(), { description: 'null: it is absent.' }),
         group: Type.String(),
-        task: nullable(stringEnum(['drain', 'reboot'])),
-        state: stringEnum(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
+        task: nullable(enumOf(['drain', 'reboot'])),
+        state: enumOf(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
           description:
             '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
         }),
@@ -83,8 +83,8 @@ export const updatesResponse = Type.Object(
         nextVersion: nullable(Type.String(), {
           description: 'What a reboot brings, if it is known.',
         }),
-        moved: unsignedInt({ description: 'While it is drained: how many units have left it.' }),
-        of: unsignedInt({ description: 'How many units have left it, or can still go.' }),
+        moved: uint({ description: 'While it is drained: how many units have left it.' }),
+        of: uint({ description: 'How many units have left it, or can still go.' }),
         why: nullable(reason, { description: 'What it waits for.' }),
         problem: nullable(reason, {
           description: 'Stops the group until the machine has passed its check.',
@@ -117,7 +117,7 @@ export const rebootBegunResponse = Type.Object(
     revision,
     machine,
     bootId: Type.String({ description: 'The boot that is to end.' }),
-    result: stringEnum(['begun', 'joined'], {
+    result: enumOf(['begun', 'joined'], {
       description: '`joined`: it was to be rebooted already.',
     }),
   },

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { nullable, stringEnum } from './schema.ts';
+import { enumOf, nullable } from './schema.ts';
 
 const figure = (description: string) => nullable(Type.Number({ minimum: 0 }), { description });
 
@@ -30,7 +30,7 @@ export const usageResponse = Type.Object(
     missing: Type.Array(
       Type.Object({
         machine: Type.String(),
-        code: stringEnum(['absent', 'silent', 'too-old', 'failed', 'not-asked']),
+        code: enumOf(['absent', 'silent', 'too-old', 'failed', 'not-asked']),
         why: Type.String({ description: "A phrase that follows the machine's name." }),
       }),
       { description: 'The machines that have some of the units, and gave no counters.' },

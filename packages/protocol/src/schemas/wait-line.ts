@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, reason } from './common-responses.ts';
-import { unsignedInt, nullable } from './schema.ts';
+import { nullable, uint } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 
@@ -40,15 +40,15 @@ export const waitLine = Type.Union(
     Type.Object(
       {
         type: Type.Literal('waiting'),
-        pending: unsignedInt({ description: 'How many units are still waited for.' }),
+        pending: uint({ description: 'How many units are still waited for.' }),
         examples: pending,
       },
       { description: 'Sent every two seconds without other news.' },
     ),
     Type.Object({
       type: Type.Literal('end'),
-      done: unsignedInt({ description: 'How many units got there.' }),
-      failed: unsignedInt({ description: 'How many units failed.' }),
+      done: uint({ description: 'How many units got there.' }),
+      failed: uint({ description: 'How many units failed.' }),
       pending,
     }),
     Type.Object({ type: Type.Literal('error'), code: Type.String(), message: Type.String() }),
