@@ -65,9 +65,9 @@ export function treeClient(
     /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
     missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
       const path = pathOf(manifest.digest, '/missing');
-      const { packManifest, readSelection } = await bodies();
+      const { packManifest, readFileSelection } = await bodies();
       const upload = [await packManifest(manifest)];
-      return readSelection(stream({ method: 'POST', path, upload, signal }), manifest);
+      return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
      * Uploads a tree, and waits until it is stored safely. Errors of `chunks` are rethrown.
@@ -77,9 +77,9 @@ export function treeClient(
     putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
       const { downloads, signal } = options;
       const path = pathOf(manifest.digest, '', downloads);
-      const { gather, packManifest, uploadOf } = await bodies();
-      const upload = uploadOf(await packManifest(manifest), files);
-      const answer = await gather(stream({ method: 'PUT', path, upload, signal }));
+      const { collectLimitedBody, packManifest, encodeTreeUpload } = await bodies();
+      const upload = encodeTreeUpload(await packManifest(manifest), files);
+      const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
       return parseJsonResponse<TreeStoredBody>(transport, answer.toString());
     },
     /**

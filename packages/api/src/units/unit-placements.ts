@@ -27,7 +27,7 @@ export interface UnitPlacements {
   readonly ended: ReadonlySet<string>;
 }
 
-export const noPlacements = {
+export const noPlacements: UnitPlacements = {
   holders: new Set(),
   failed: new Set(),
   ended: new Set(),
