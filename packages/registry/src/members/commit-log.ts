@@ -17,7 +17,7 @@ const headerBytes = 8;
  * Use this only on a copy that will not meet the other members, and that etcd has opened since the
  * crash: that removes a torn last record.
  * @param data - etcd's data directory
- * @returns the index up to which etcd has to apply the log. 0: its database has everything.
+ * @returns the index up to which etcd has to apply the log, or 0 if its database has everything
  */
 export async function commitWholeLog(data: string): Promise<number> {
   const segments = await namesIn(join(data, 'member/wal'), '.wal');

@@ -36,8 +36,8 @@ import * as field from './fields.ts';
 import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
 
 /*
- * The JSON of each record. It does not repeat what the key and its revisions say. Unknown fields are
- * ignored, because later versions may write them.
+ * Encodes and parses the JSON values of records, which omit what the key and its revisions say.
+ * Unknown fields are ignored, because later versions may write them.
  */
 
 /** Stored under `cluster`. Writes compare `createRevision`, so they fail in another store. */

@@ -30,7 +30,7 @@ export interface StoreIdentityOptions {
   readonly log: Log;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
-  /** See `ConnectivityTracker.interruptions`. Default: always 0. */
+  /** See `ConnectivityTracker.interruptions`. Defaults to a constant 0. */
   readonly interruptions?: () => number;
   /**
    * An extra check, which runs whenever the store passes the basic ones. It returns a reason to
