@@ -137,7 +137,7 @@ test('a unit counts with its last amounts, and a template counts nothing', () =>
 });
 
 test('the manual has the allowed options, the sandbox and the codes', () => {
-  const page = readFileSync(join(__dirname, '../../../../docs/reference/confinement.md'), 'utf8');
+  const page = readFileSync(join(__dirname, '../../../../docs/reference/sandbox.md'), 'utf8');
   const listed = [...page.matchAll(/^### `\[(.+)\]`([^#]+)/gm)].map(([, section, body = '']) => [
     section,
     body
