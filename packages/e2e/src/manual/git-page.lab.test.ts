@@ -3,17 +3,19 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
 import { longLease } from '@muster/lab/lab';
-import { normalise, readRecordings, writeRecordings } from './cli-page.ts';
+import { normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-page.ts';
 
-// The commands of docs/guides/git.md run in order on the first machine of a cluster of three,
-// with the files that the page shows. RECORD=1 writes their output to the page instead of comparing
-// it.
+// The commands of git-session.md run in order on the first machine of a cluster of three, with the
+// files that docs/guides/projects.md shows. RECORD=1 writes their output to the session, and to the
+// page that quotes it, instead of comparing it.
 
 jest.setTimeout(300_000);
 
-const pagePath = path.resolve(__dirname, '../../../../docs/guides/git.md');
+const pagePath = path.resolve(__dirname, '../../../../docs/guides/projects.md');
 const page = readFileSync(pagePath, 'utf8');
-const recordings = readRecordings(page);
+const sessionPath = path.join(__dirname, 'git-session.md');
+const session = readFileSync(sessionPath, 'utf8');
+const recordings = readRecordings(session);
 const isRecording = process.env['RECORD'] === '1';
 /** A block of code whose first line is a comment with its path. */
 const fileBlock = /^```\w+\n(# (units\/\S+)\n[\s\S]*?)^```$/gm;
@@ -38,7 +40,8 @@ beforeAll(async () => {
 
 afterAll(async () => {
   if (isRecording && outputs.length === recordings.length) {
-    writeFileSync(pagePath, writeRecordings(page, outputs));
+    writeFileSync(pagePath, writeRecordings(page, quoteOutputs(page, recordings, outputs)));
+    writeFileSync(sessionPath, writeRecordings(session, outputs));
   }
   await cluster?.lab.down();
 });
