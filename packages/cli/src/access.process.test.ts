@@ -190,7 +190,7 @@ test('mistakes get one sentence', async () => {
 });
 
 test('the openssl commands of the manual make an admin and a reader', async () => {
-  const page = readFileSync(path.join(__dirname, '../../../docs/start/manual-setup.md'), 'utf8');
+  const page = readFileSync(path.join(__dirname, '../../../docs/guides/external-etcd.md'), 'utf8');
   const [, script = ''] = /## Certificates by hand.*?```sh\n(.*?)```/s.exec(page) ?? [];
   const local = script.replaceAll('10.0.0.5', '127.0.0.1');
   execFileSync('bash', ['-ec', local], { cwd: cli.dir, stdio: 'pipe' });

@@ -42,7 +42,7 @@ test('docs/reference/configuration.md says how variables are named', () => {
 
 test.each([
   ['reference/configuration.md', 4],
-  ['start/manual-setup.md', 9],
+  ['guides/external-etcd.md', 9],
 ])('the example file in docs/%s is valid', (name, count) => {
   const page = readFileSync(join(__dirname, '../../../docs', name), 'utf8');
   const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(page) ?? [];

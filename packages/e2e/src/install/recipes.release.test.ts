@@ -17,17 +17,29 @@ const test = sequenceIn(lab);
 /** These are the placeholders of the pages, with what the lab has in their place. */
 const words = new Map([['REGISTRY', registry]]);
 
-/** Returns the block of code that begins with `start`. */
-function block(page: string, start: string): string {
-  const text = readFileSync(resolve(__dirname, `../../../../docs/recipes/${page}.md`), 'utf8');
+/** Each recipe is in this guide, from the first heading with this word on. */
+const recipes = {
+  ci: { guide: 'projects', word: 'CI' },
+  compose: { guide: 'containers', word: 'Compose' },
+  provisioning: { guide: 'provisioning', word: 'cloud-init' },
+  sops: { guide: 'secrets', word: 'sops' },
+  wireguard: { guide: 'provisioning', word: 'WireGuard' },
+};
+type Recipe = keyof typeof recipes;
+
+/** Returns the recipe's block of code that begins with `start`. */
+function block(recipe: Recipe, start: string): string {
+  const { guide, word } = recipes[recipe];
+  const page = readFileSync(resolve(__dirname, `../../../../docs/guides/${guide}.md`), 'utf8');
+  const [text = ''] = new RegExp(`^##+ .*${word}[^]*`, 'm').exec(page) ?? [];
   const blocks = [...text.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code = '']) => code);
   const found = blocks.find((code) => code.startsWith(start));
-  if (found === undefined) throw new Error(`no block of ${page}.md begins with ${start}`);
+  if (found === undefined) throw new Error(`no block of the ${recipe} recipe begins with ${start}`);
   return found.replace(/\w+/g, (word) => words.get(word) ?? word);
 }
 
-function copyFiles(page: string, paths: readonly string[], machine = 1): Promise<void> {
-  const files = paths.map((path) => [resolve('/srv', path), block(page, `# ${path}\n`)]);
+function copyFiles(recipe: Recipe, paths: readonly string[], machine = 1): Promise<void> {
+  const files = paths.map((path) => [resolve('/srv', path), block(recipe, `# ${path}\n`)]);
   return putFiles(lab, machine, Object.fromEntries(files));
 }
 

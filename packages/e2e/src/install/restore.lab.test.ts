@@ -14,7 +14,11 @@ jest.setTimeout(600_000);
 const [m1, m2, m3, w1, spare] = [1, 2, 3, 4, 5];
 const lab = new Lab();
 const test = sequenceIn(lab);
-const manual = new PageCommands(lab, ['guides/troubleshooting.md', 'guides/backup.md']);
+const manual = new PageCommands(lab, [
+  'guides/troubleshooting.md',
+  'guides/backup.md',
+  'guides/maintenance.md',
+]);
 let machines: RestoreLab;
 let pids = '';
 let epoch = 0;
@@ -77,7 +81,7 @@ test('the cluster is backed up, and goes on', async () => {
   const invitation = await lab.sh(m1, 'musterctl token create admin ci');
   await lab.sh(w1, /musterctl login .*/.exec(invitation)?.[0] ?? 'false');
   manual.words.set('age1…', recipient);
-  await follow('Taking a backup');
+  await follow('Take a backup');
   await machines.handOverBackup(m1, spare);
   await lab.sh(m1, 'cd /root; musterctl destroy old; musterctl start api');
   pids = await pidsOnWorker();
@@ -87,14 +91,14 @@ test('the cluster is backed up, and goes on', async () => {
 });
 
 test('the backup can be listed, but not restored beside its cluster', async () => {
-  await follow('Checking a backup');
+  await follow('Check a backup');
   expect(await refusal(spare, `${restore} --yes`)).toContain('the cluster works');
   expect(await refusal(m2, 'musterctl recover --yes')).toContain('the cluster works');
 });
 
 test('all servers are lost, and one command makes a new machine the only one', async () => {
   await Promise.all([m1, m2, m3].map((machine) => lab.kill(machine)));
-  await follow('All servers are lost');
+  await follow('Restore a backup');
   const before = await machines.files(spare);
   expect(await lab.sh(spare, `${restore} --yes`)).toContain(`${machines.at(w1).name} is back`);
   expect(await machines.files(spare)).toBe(before);
@@ -103,12 +107,12 @@ test('all servers are lost, and one command makes a new machine the only one', a
 });
 
 test('after accept, units get their files from the backup, and no process is lost', async () => {
-  await follow('After a restore');
+  await follow('Accept the restored data');
   await expectSiteWithHigherEpoch(spare);
   await lab.sh(spare, 'musterctl start later');
   expect(await machines.pageOf(w1, 'later')).toContain('later');
   expect(await refusal(w1, 'musterctl leave --yes')).toContain('api.service');
-  await follow('Units are kept');
+  await follow('Units are kept after a restore');
 });
 
 test('the former servers boot, neither lead nor start a unit, and come back by join', async () => {
@@ -122,7 +126,7 @@ test('the former servers boot, neither lead nor start a unit, and come back by j
     expect(journal).not.toMatch(/leading: placing units|Started site/);
   }
   expect(await lab.sh(spare, 'musterctl token create worker')).toContain(`${join} muster1_`);
-  await follow('Machines and people come back');
+  await follow('Bring machines back');
   await lab.sh(w1, `musterctl --cluster ${machines.at(m1).name} list-units`);
   await lab.sh(m2, join);
   await untilText(() => lab.sh(m1, 'musterctl servers'), /3 servers vote, 3 answer/);
@@ -132,7 +136,7 @@ test('a lost server is replaced, here by one that still has data from before the
   await Promise.all([lab.kill(m2), lab.boot(m3)]);
   const present = 'musterctl list-machines --state present --no-legend | wc -l';
   await untilText(() => lab.sh(m1, present), '3');
-  await follow('A server is down', { m3: m2, new: m3 });
+  await follow('Replace a lost server or worker', { m3: m2, new: m3 });
 });
 
 test('a server with damaged data gets a new copy, and the quota of the others', async () => {
@@ -145,7 +149,7 @@ test('a server with damaged data gets a new copy, and the quota of the others', 
     dd if=/dev/zero of=/var/lib/muster/etcd/data/member/snap/db bs=4k count=4 conv=notrunc
     systemctl start --no-block muster-etcd`,
   );
-  await follow('Its data is damaged');
+  await follow("A server's data is damaged");
   expect(await lab.sh(m3, `grep QUOTA ${etcdEnv}`)).toBe(quota);
 });
 
@@ -156,7 +160,7 @@ test('a server without a majority recovers, also after the command was killed', 
   await untilText(() => lab.sh(m1, 'musterctl servers'), /1 answer/);
   await machines.killAt(m1, 'musterctl recover --yes', "applying etcd's log");
   await untilText(() => lab.sh(m1, 'systemctl show -P ActiveState muster-etcd'), /^active/);
-  await follow('Most servers are down');
+  await follow('Recover from one server');
   await lab.sh(m1, 'musterctl accept --yes');
   expect(await lab.sh(m1, 'musterctl list-unit-files')).toContain('last.service');
   await expectSiteWithHigherEpoch(m1);
@@ -166,7 +170,7 @@ test('the recovered server gets another address, and the worker follows', async 
   const address = machines.at(m1).address.replace(/\d+$/, '77');
   await lab.changeAddress(m1, address);
   manual.words.set('10.0.0.77', address);
-  await follow('A server has another address');
+  await follow("A server's address has changed");
   await untilText(() => lab.sh(w1, 'musterctl servers'), new RegExp(`${address} +yes +3`));
 });
 

@@ -115,8 +115,9 @@ function inOrder(lines: readonly string[]): string[] {
 
 /** The pages below docs/ that quote commands from cli-session.md. */
 export const quotingPages = [
-  'guides/credentials.md',
   'guides/maintenance.md',
+  'guides/monitoring.md',
+  'guides/secrets.md',
   'guides/troubleshooting.md',
   'reference/cli.md',
   'reference/cli-units.md',
