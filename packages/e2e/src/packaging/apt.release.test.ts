@@ -11,7 +11,7 @@ jest.setTimeout(300_000);
 const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -y -o Dpkg::Use-Pty=0';
 const update = `${apt} --error-on=any update`;
 const suite = version.includes('-') ? 'prerelease' : 'stable';
-const manual = readFileSync(`${repository}/docs/start/packages.md`, 'utf8');
+const manual = readFileSync(`${repository}/docs/start/install.md`, 'utf8');
 const addSource = String(/^echo "deb .*/m.exec(manual)?.[0]);
 
 beforeAll(() => sh('cp -f "$(command -v busybox)" .', builds));
