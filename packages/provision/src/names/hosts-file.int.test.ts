@@ -16,7 +16,15 @@ const unshare = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-use
 let cwd: string;
 beforeAll(() => {
   const source = require.resolve('../testing/hosts-writer.ts');
-  const args = ['--bundle', '--platform=node', '--log-level=warning', `--outfile=${writer}`];
+  const args = [
+    '--bundle',
+    '--platform=node',
+    '--conditions=source',
+    '--external:x11',
+    '--external:usocket',
+    '--log-level=warning',
+    `--outfile=${writer}`,
+  ];
   execFileSync(require.resolve('esbuild/bin/esbuild'), [source, ...args]);
 });
 beforeEach(() => {
