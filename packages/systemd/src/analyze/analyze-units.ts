@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,6 +14,7 @@ import {
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
 import { hostPaths } from '@muster/core/files';
+import { runProgram } from '../programs/run-program.ts';
 
 export interface AnalyzeOptions {
   /** The value of `PATH`, for finding `systemd-analyze`. */
@@ -28,6 +28,13 @@ export interface AnalyzeOptions {
 }
 
 const prefix = 'muster-verify-';
+const analyzeEnvironment = {
+  LC_ALL: 'C.UTF-8',
+  SYSTEMD_COLORS: '0',
+  // Excludes messages about deprecated spellings, which still work.
+  SYSTEMD_LOG_LEVEL: 'warning',
+  SYSTEMD_LOG_TARGET: 'console',
+};
 
 /** Removes the temporary directories of a process that was killed. */
 export async function removeLeftovers(directory: string): Promise<void> {
@@ -96,8 +103,13 @@ async function analyzeOnce(
     await Promise.all(
       [...files].map(([unit, text]) => writeFile(join(own, unit), asService(withFullPaths(text)))),
     );
-    const output = await run(program, ['verify', '--man=no', ...paths], { path, limitMs, own });
-    const found = [...readSystemdFindings(output, files.keys())].map(
+    const { status, stderr } = await runProgram([program, 'verify', '--man=no', ...paths], {
+      env: { ...analyzeEnvironment, PATH: path, SYSTEMD_UNIT_PATH: own },
+      cwd: own,
+      timeoutMs: limitMs,
+    });
+    if (status === null) return new Map();
+    const found = [...readSystemdFindings(stderr, files.keys())].map(
       ([unit, findings]) =>
         [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
     );
@@ -146,27 +158,4 @@ function asService(text: string): string {
   if (!mayBeQuadlet(text)) return text;
   const hidden = text.replace(/^[ \t]*\[(Container|Pod|Image|Quadlet)\]/gm, '[X-$1]');
   return `${withServiceNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
-}
-
-/** @returns the program's error output; '' when it is missing or was killed */
-function run(
-  program: string,
-  args: readonly string[],
-  { path, limitMs, own }: Pick<AnalyzeOptions, 'path' | 'limitMs'> & { readonly own: string },
-): Promise<string> {
-  const env = {
-    PATH: path,
-    LC_ALL: 'C.UTF-8',
-    SYSTEMD_COLORS: '0',
-    // Excludes messages about deprecated spellings, which still work.
-    SYSTEMD_LOG_LEVEL: 'warning',
-    SYSTEMD_LOG_TARGET: 'console',
-    SYSTEMD_UNIT_PATH: own,
-  };
-  const limits = { timeout: limitMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 * 1024 } as const;
-  return new Promise((resolve) => {
-    execFile(program, args, { env, cwd: own, ...limits }, (error, _, stderr) => {
-      resolve(error === null || typeof error.code === 'number' ? stderr : '');
-    });
-  });
 }

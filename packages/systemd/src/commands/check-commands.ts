@@ -1,7 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseUnitFile, SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import {
+  parseUnitFile,
+  SystemdRefusedError,
+  SystemdUnavailableError,
+  withTimeout,
+} from '@muster/core';
 import type { Clock, Log, ProcessExit } from '@muster/core';
 import { MessageBusLink } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
@@ -38,6 +43,9 @@ export type CommandEnd =
   | { readonly type: 'timeout' }
   | { readonly type: 'refused'; readonly reason: string };
 
+/** Whether a start job has ended, or the connection to systemd was lost before that. */
+type JobOutcome = 'ended' | 'lost';
+
 interface Copy {
   readonly name: string;
   readonly socket: string;
@@ -57,8 +65,8 @@ export class CheckCommands {
   readonly #unitDirectory: string;
   readonly #socketDirectory: string;
   readonly #copies = new WeakMap<AbortSignal, Copy>();
-  /** oneshot → takes the result of its job; null: the connection was lost */
-  readonly #waiting = new Map<string, (result: string | null) => void>();
+  /** The callback that waits for the start job of each oneshot service. */
+  readonly #waiting = new Map<string, (outcome: JobOutcome) => void>();
   /** null: no command has run yet. */
   #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
 
@@ -103,23 +111,25 @@ export class CheckCommands {
 
   async close(): Promise<void> {
     await this.#link?.bus.close();
-    for (const end of this.#waiting.values()) end(null);
+    for (const end of this.#waiting.values()) end('lost');
   }
 
   async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CommandEnd> {
     const calls = this.#connect();
-    const ended = new Promise<string | null>((resolve) => this.#waiting.set(name, resolve));
+    const { clock } = this.#options;
+    const ended = new Promise<JobOutcome>((resolve) => this.#waiting.set(name, resolve));
     try {
       // The reference keeps the oneshot loaded until its exit status has been read.
       await calls.call('RefUnit', 's', [name]);
       signal.throwIfAborted();
       await calls.job('StartUnit', name);
-      const result = await this.#within(ended, timeoutMs, signal);
-      if (result === null) throw new SystemdUnavailableError('the connection to systemd was lost');
-      if (result !== undefined) return await this.#readEnd(name);
+      const outcome = await withTimeout(ended, timeoutMs, clock, signal);
+      if (outcome === 'lost')
+        throw new SystemdUnavailableError('the connection to systemd was lost');
+      if (outcome === 'ended') return await this.#readEnd(name);
       const [everything, sigkill] = ['all', 9];
       await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
-      await this.#within(ended, graceMs, new AbortController().signal);
+      await withTimeout(ended, graceMs, clock);
       return { type: 'timeout' };
     } catch (error) {
       if (!(error instanceof SystemdRefusedError)) throw error;
@@ -142,19 +152,6 @@ export class CheckCommands {
     if (exit !== null) return { type: 'exited', exit };
     if (result !== 'success') return { type: 'refused', reason: asString(result) };
     throw new SystemdUnavailableError('systemd has not run the command');
-  }
-
-  /** Returns undefined if the time is over first, or the signal aborts. */
-  async #within<T>(work: Promise<T>, ms: number, signal: AbortSignal): Promise<T | undefined> {
-    const over = new AbortController();
-    const stop = (): void => over.abort('over');
-    signal.addEventListener('abort', stop, { once: true });
-    if (signal.aborted) stop();
-    const timer = this.#options.clock.sleep(ms, over.signal).then(() => undefined);
-    const result = await Promise.race([work, timer]);
-    signal.removeEventListener('abort', stop);
-    stop();
-    return result;
   }
 
   #copyFor(unit: string, signal: AbortSignal): Copy {
@@ -195,19 +192,16 @@ export class CheckCommands {
   #connect(): ManagerCalls {
     if (this.#link !== null) return this.#link.calls;
     const { manager, env, clock, log } = this.#options;
-    const loseAll = (): void => {
-      for (const end of this.#waiting.values()) end(null);
-    };
+
     const bus = new MessageBusLink({
       address: defaultBusAddress(manager, env),
       matches: [jobRemovedMatch],
       clock,
       log,
-      onSignal: ({ member, body: [, , unit, result] }) => {
-        if (member === 'JobRemoved') this.#waiting.get(asString(unit))?.(asString(result));
+      onSignal: ({ member, body: [, , unit] }) => {
+        if (member === 'JobRemoved') this.#waiting.get(asString(unit))?.('ended');
       },
-      onConnected: () => undefined,
-      onLost: loseAll,
+      onLost: () => this.#waiting.forEach((end) => end('lost')),
     });
     this.#link = { bus, calls: new ManagerCalls(bus) };
     return this.#link.calls;

@@ -1,7 +1,7 @@
-import { execFile } from 'node:child_process';
 import { exitCodes, parseRecord } from '@muster/core';
 import type { ProcessExit, UnitRun } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
+import { runProgram } from '../programs/run-program.ts';
 
 /** systemd's messages that a process has ended, that a unit has failed, and that it has succeeded. */
 const messages = {
@@ -10,7 +10,7 @@ const messages = {
   success: '7ad2d189f7e94e70a38c781354912448',
 };
 
-const limitMs = 2_000;
+const timeoutMs = 2_000;
 
 /** Implements `Systemd.pastRun`. Never rejects. */
 export async function readLoggedEnd(
@@ -29,11 +29,8 @@ export async function readLoggedEnd(
     ...(invocationId === null ? [] : [`${prefix}INVOCATION_ID=${invocationId}`]),
     ...Object.values(messages).map((id) => `MESSAGE_ID=${id}`),
   ];
-  const options = { env: { ...env, NOTIFY_SOCKET: undefined }, timeout: limitMs };
-  const output = await new Promise<string>((resolve) => {
-    execFile('journalctl', args, options, (_, stdout) => resolve(stdout));
-  });
-  return lastEndIn(output, `${prefix}INVOCATION_ID`);
+  const { stdout } = await runProgram(['journalctl', ...args], { env, timeoutMs });
+  return lastEndIn(stdout, `${prefix}INVOCATION_ID`);
 }
 
 function lastEndIn(output: string, idField: string): UnitRun | null {

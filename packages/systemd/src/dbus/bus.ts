@@ -5,12 +5,12 @@ import type { BusCall, ConnectionOptions } from './connection.ts';
 
 export interface BusOptions extends ConnectionOptions {
   /** Match rules, which are added on every new connection. */
-  readonly matches: readonly string[];
+  readonly matches?: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
   /** Called for every new connection. What was known before may be out of date. */
-  readonly onConnected: () => void;
-  readonly onLost: () => void;
+  readonly onConnected?: () => void;
+  readonly onLost?: () => void;
   readonly observer?: BusObserver | undefined;
 }
 
@@ -69,7 +69,7 @@ export class MessageBusLink {
   }
 
   async #connect(): Promise<BusConnection> {
-    const { matches } = this.#options;
+    const { matches = [] } = this.#options;
     const connection = openConnection(this.#options);
     const giveUp = (): void => connection.close();
     this.#closing.signal.addEventListener('abort', giveUp);
@@ -111,7 +111,7 @@ export class MessageBusLink {
     this.#current = connection;
     observer?.connected();
     if (this.#closing.signal.aborted) connection.close();
-    else onConnected();
+    else onConnected?.();
     const reason = await connection.down;
     this.#current = null;
     if (this.#closing.signal.aborted) return;
@@ -120,7 +120,7 @@ export class MessageBusLink {
     this.#connection = Promise.reject(reason);
     this.#connection.catch(() => undefined);
     log.debug({ err: reason }, 'the connection to the message bus was lost');
-    onLost();
+    onLost?.();
   }
 }
 

@@ -34,7 +34,7 @@ export interface ConnectionOptions {
   /** In the format of DBUS_SESSION_BUS_ADDRESS, such as `unix:path=/run/dbus/system_bus_socket`. */
   readonly address: string;
   /** Called while a batch of messages is being parsed. It must not throw. */
-  readonly onSignal: (signal: BusSignal) => void;
+  readonly onSignal?: (signal: BusSignal) => void;
 }
 
 const callLimitMs = 5_000;
@@ -70,20 +70,21 @@ export class BusConnection {
   readonly #inner: EventEmitter;
   readonly #stream: Socket;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
-  readonly #down: Promise<SystemdUnavailableError>;
+  /** Resolves with the reason when the connection is dead. Never rejects. */
+  readonly down: Promise<SystemdUnavailableError>;
   #announceDown: (error: SystemdUnavailableError) => void = () => undefined;
   #failure: SystemdUnavailableError | null = null;
   #slowCalls = 0;
 
   /** Starts to connect. @throws when the address is not valid */
   constructor(options: ConnectionOptions) {
-    this.#down = new Promise((resolve) => {
+    this.down = new Promise((resolve) => {
       this.#announceDown = resolve;
     });
     this.#bus = sessionBus({ busAddress: options.address });
     this.#bus.on('error', (error: unknown) => this.#fail(`its connection failed: ${text(error)}`));
     this.#bus.on('message', (message) => {
-      if (message.type === MessageType.SIGNAL) options.onSignal(toSignal(message));
+      if (message.type === MessageType.SIGNAL) options.onSignal?.(toSignal(message));
     });
     // dbus-next does not report it when the other side closes the connection normally.
     this.#inner = privatePart(this.#bus, '_connection', EventEmitter);
@@ -92,11 +93,6 @@ export class BusConnection {
     this.#stream.on('close', () => this.#fail('the connection was closed'));
     this.#inner.once('connect', () => this.#useCallEncoder());
     this.#guardHello();
-  }
-
-  /** Resolves with the reason when the connection is dead. Never rejects. */
-  get down(): Promise<SystemdUnavailableError> {
-    return this.#down;
   }
 
   /** Resolves when calls can be made. @throws {SystemdUnavailableError} */

@@ -5,6 +5,7 @@ import { unitPath } from './unit-names.ts';
 const service = 'org.freedesktop.systemd1';
 const managerPath = '/org/freedesktop/systemd1';
 const managerInterface = `${service}.Manager`;
+const manager = { destination: service, path: managerPath, interface: managerInterface };
 
 export const jobRemovedMatch = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
 
@@ -31,11 +32,11 @@ export class ManagerCalls {
 
   /** Makes a call outside the limit, which is only for calls that never come in large numbers. */
   callUnlimited(member: string): Promise<readonly unknown[]> {
-    return this.#send(member, '', []);
+    return this.#bus.call({ ...manager, member });
   }
 
   call(member: string, signature: string, body: readonly unknown[]): Promise<readonly unknown[]> {
-    return this.#calls.run(() => this.#send(member, signature, body));
+    return this.#calls.run(() => this.#bus.call({ ...manager, member, signature, body }));
   }
 
   /**
@@ -43,27 +44,12 @@ export class ManagerCalls {
    * Giving up early would lead to a second request.
    */
   job(verb: string, name: string): Promise<readonly unknown[]> {
-    return this.#calls.run(() =>
-      this.#bus.call({
-        destination: service,
-        path: managerPath,
-        interface: managerInterface,
-        member: verb,
-        signature: 'ss',
-        body: [name, 'replace'],
-        isSlow: true,
-      }),
-    );
+    const call = { ...manager, member: verb, signature: 'ss', body: [name, 'replace'] };
+    return this.#calls.run(() => this.#bus.call({ ...call, isSlow: true }));
   }
 
   async reload(): Promise<void> {
-    await this.#bus.call({
-      destination: service,
-      path: managerPath,
-      interface: managerInterface,
-      member: 'Reload',
-      isSlow: true,
-    });
+    await this.#bus.call({ ...manager, member: 'Reload', isSlow: true });
   }
 
   property(unit: string, from: string, name: string): Promise<unknown> {
@@ -72,11 +58,6 @@ export class ManagerCalls {
 
   managerProperty(name: string): Promise<unknown> {
     return this.#get(managerPath, managerInterface, name);
-  }
-
-  #send(member: string, signature: string, body: readonly unknown[]): Promise<readonly unknown[]> {
-    const target = { destination: service, path: managerPath, interface: managerInterface };
-    return this.#bus.call({ ...target, member, signature, body });
   }
 
   async #get(path: string, from: string, name: string): Promise<unknown> {

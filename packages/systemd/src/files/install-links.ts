@@ -9,9 +9,9 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { isNativeError } from 'node:util/types';
 import { dirname, join } from 'node:path';
 import type { InstallLink } from '@muster/core';
+import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
 import { replaceFile, writingTo } from './replace-file.ts';
 
 /** systemd ignores a directory with this name. */
@@ -42,7 +42,7 @@ export class InstallLinks {
 
   /** Reads the records of an earlier musterd process. @returns the units that may have links */
   load(): readonly string[] {
-    for (const entry of entriesOf(this.#records)) {
+    for (const entry of unlessMissing(() => readdirSync(this.#records)) ?? []) {
       if (entry === reloadMark) this.#isReloadDue = true;
       else if (entry === temporary) unlinkSync(join(this.#records, entry));
       else if (isLinkDirectory(entry)) this.#madeDirectories.add(entry);
@@ -199,35 +199,18 @@ function targetOf(unit: string, path: string): string {
   return path.includes('/') ? `../${unit}` : unit;
 }
 
-function entriesOf(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return [];
-    throw error;
-  }
-}
-
 /** @returns whether the directory is gone */
 function removeIfEmpty(directory: string): boolean {
   try {
     rmdirSync(directory);
     return true;
   } catch (error) {
-    if (codeOf(error) === 'ENOTEMPTY') return false;
-    if (codeOf(error) === 'ENOENT') return true;
+    if (errnoCode(error) === 'ENOTEMPTY') return false;
+    if (errnoCode(error) === 'ENOENT') return true;
     throw error;
   }
 }
 
 function removeFile(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error;
-  }
-}
-
-function codeOf(error: unknown): unknown {
-  return isNativeError(error) ? Reflect.get(error, 'code') : undefined;
+  unlessMissing(() => unlinkSync(path));
 }

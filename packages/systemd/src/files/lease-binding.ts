@@ -5,7 +5,7 @@ import { unitType } from '../dbus/unit-names.ts';
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
 export const guardName = 'muster-lease.service';
 
-const additionBegins = '\n# Added by muster: it ends with the lease of this machine.\n';
+export const leaseBindingHeader = '\n# Added by muster: it ends with the lease of this machine.\n';
 
 /** Whether the unit has `OnPartition=stop`: it must not run when its machine has lost the lease. */
 export function isLeaseBound(name: string, text: string): boolean {
@@ -20,18 +20,12 @@ export function addLeaseBinding(name: string, text: string, directory: string): 
   if (unitType(name) === 'service') {
     lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochPath(directory, name))}`);
   }
-  return `${text}${additionBegins}${lines.join('\n')}\n`;
-}
-
-/** Returns the text without the lines that `addLeaseBinding` adds. */
-export function removeLeaseBinding(composed: string): string {
-  const end = composed.lastIndexOf(additionBegins);
-  return end < 0 ? composed : composed.slice(0, end);
+  return `${text}${leaseBindingHeader}${lines.join('\n')}\n`;
 }
 
 /** Whether a file on disk binds its unit to the lease. */
 export function hasAddition(composed: string): boolean {
-  return composed.includes(additionBegins);
+  return composed.includes(leaseBindingHeader);
 }
 
 /**

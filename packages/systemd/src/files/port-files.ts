@@ -10,19 +10,13 @@ import { replaceFile, writingTo } from './replace-file.ts';
  * at each start, so another port needs neither a new unit file nor a daemon-reload.
  */
 
-const additionBegins = '\n# Added by muster: it gets its port as $PORT.\n';
+export const portFileHeader = '\n# Added by muster: it gets its port as $PORT.\n';
 
 /** Adds the environment file after all others, so that it wins, if the unit has `Ports=auto`. */
 export function addPortFile(name: string, text: string, directory: string): string {
   if (!factsOf(name, text).hasAutoPort) return text;
   const path = escapeSpecifiers(portPath(directory, name));
-  return `${text}${additionBegins}[Service]\nEnvironmentFile=${path}\n`;
-}
-
-/** Returns the text without the lines that `addPortFile` adds. */
-export function removePortFile(composed: string): string {
-  const end = composed.lastIndexOf(additionBegins);
-  return end < 0 ? composed : composed.slice(0, end);
+  return `${text}${portFileHeader}[Service]\nEnvironmentFile=${path}\n`;
 }
 
 /** See `UnitPorts.given`. */

@@ -1,10 +1,10 @@
 import { hash as digest } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isNativeError } from 'node:util/types';
 import { factsOf, optionValues, parseUnitFile, runStages } from '@muster/core';
 import type { RunMark, RunStage } from '@muster/core';
 import { readMark } from '@muster/core/confinement';
+import { unlessMissing } from '../programs/system-errors.ts';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, writingTo } from './replace-file.ts';
 import {
@@ -22,7 +22,7 @@ import type { Gate } from './sandbox-stages.ts';
  * another unit or a person starts it, and its result is kept while musterd does not run.
  */
 
-const additionBegins = '\n# Added by muster: it runs only once, whoever starts it.\n';
+export const runGateHeader = '\n# Added by muster: it runs only once, whoever starts it.\n';
 
 /** Adds the lines that test and rename the mark, if the unit has `Once=yes`. */
 export function addRunGate(name: string, text: string, directory: string): string {
@@ -45,7 +45,7 @@ export function addRunGate(name: string, text: string, directory: string): strin
     `ExecStartPost=${gate.succeed}`,
     `ExecStopPost=${gate.end}`,
   ];
-  return `${text}${additionBegins}${lines.join('\n')}\n`;
+  return `${text}${runGateHeader}${lines.join('\n')}\n`;
 }
 
 function renamingGate(path: string): Gate {
@@ -59,12 +59,6 @@ function renamingGate(path: string): Gate {
     succeed: shell(move('begun', 'succeeded')),
     end: shell(`test ! -e "$$1.begun" || ${move('begun', 'failed')}`),
   };
-}
-
-/** Returns the text without the lines that `addRunGate` adds. */
-export function removeRunGate(composed: string): string {
-  const end = composed.lastIndexOf(additionBegins);
-  return end < 0 ? composed : composed.slice(0, end);
 }
 
 /** See `Systemd.runMark`. */
@@ -125,13 +119,4 @@ function mayBeConfined(name: string, unitDirectory: string | undefined): boolean
 /** The name is hashed, because it may be too long for a suffix, or contain a backslash. */
 function markPath(directory: string, name: string): string {
   return `${directory}/once/${digest('sha1', name)}`;
-}
-
-function unlessMissing<T>(act: () => T): T | null {
-  try {
-    return act();
-  } catch (error) {
-    if (isNativeError(error) && Reflect.get(error, 'code') === 'ENOENT') return null;
-    throw error;
-  }
 }

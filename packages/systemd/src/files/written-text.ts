@@ -1,7 +1,9 @@
-import { addLeaseBinding, removeLeaseBinding } from './lease-binding.ts';
-import { allowManualJobs, withoutManualJobs } from './manual-jobs.ts';
-import { addPortFile, removePortFile } from './port-files.ts';
-import { addRunGate, removeRunGate } from './run-marks.ts';
+import { parseIfValid, refusedManualJobs } from '@muster/core';
+import { addLeaseBinding, leaseBindingHeader } from './lease-binding.ts';
+import { addPortFile, portFileHeader } from './port-files.ts';
+import { addRunGate, runGateHeader } from './run-marks.ts';
+
+const manualJobsHeader = '\n# Added by muster: it has to start and stop this unit itself.\n';
 
 /** Returns what follows the first line of a unit file: the original text and what muster adds. */
 export function composeText(name: string, text: string, guardDirectory: string): string {
@@ -11,5 +13,22 @@ export function composeText(name: string, text: string, guardDirectory: string):
 
 /** Returns the original text, without the lines that `composeText` adds. */
 export function originalText(composed: string): string {
-  return withoutManualJobs(removeRunGate(removePortFile(removeLeaseBinding(composed))));
+  const lastFirst = [leaseBindingHeader, portFileHeader, runGateHeader, manualJobsHeader];
+  return lastFirst.reduce((text, header) => {
+    const end = text.lastIndexOf(header);
+    return end < 0 ? text : text.slice(0, end);
+  }, composed);
+}
+
+/**
+ * Adds lines that override `RefuseManualStop=` and `RefuseManualStart=`. With these options systemd
+ * would refuse all jobs of muster, and the unit could never be removed from the machine.
+ */
+function allowManualJobs(text: string): string {
+  // Most units do not have these options and need not be parsed.
+  if (!text.includes('RefuseManual')) return text;
+  const lines = refusedManualJobs(parseIfValid(text) ?? { options: [] }).map(
+    (option) => `${option}=no\n`,
+  );
+  return lines.length === 0 ? text : `${text}${manualJobsHeader}[Unit]\n${lines.join('')}`;
 }

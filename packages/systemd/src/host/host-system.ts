@@ -58,17 +58,7 @@ export class BusHostSystem implements HostSystem {
   readonly #bus: MessageBusLink;
 
   constructor({ env, clock, log }: { env: Environment; clock: Clock; log: Log }) {
-    const ignore = (): void => undefined;
-    const address = defaultBusAddress('system', env);
-    this.#bus = new MessageBusLink({
-      address,
-      matches: [],
-      clock,
-      log,
-      onSignal: ignore,
-      onConnected: ignore,
-      onLost: ignore,
-    });
+    this.#bus = new MessageBusLink({ address: defaultBusAddress('system', env), clock, log });
   }
 
   async bootedAt(): Promise<number> {

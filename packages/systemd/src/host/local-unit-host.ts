@@ -1,14 +1,14 @@
 import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isNativeError } from 'node:util/types';
 import { pathBelow } from '@muster/core/files';
 import type { UnitHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
 
 interface UnitHostOptions {
   readonly manager: ManagerKind;
@@ -38,7 +38,8 @@ export function localUnitHost(options: UnitHostOptions): UnitHost {
       if (!existsSync('/sys/fs/selinux/enforce')) return;
       // Files that podman has labelled for containers keep their label.
       const programs = [tree, '-type', 'f', '-perm', '/111', '-context', '*:var_lib_t:*'];
-      await runCommand(['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'], { env });
+      const command = ['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'];
+      await runProgram(command, { env, timeoutMs: commandTimeoutMs });
     },
     // musterd's own service may have a sandbox, in which everything is read-only.
     look: (path) =>
@@ -69,7 +70,7 @@ async function look(root: string, path: string): ReturnType<UnitHost['look']> {
       await access(root + at, constants.W_OK);
       return 'creatable';
     } catch (error) {
-      const code = codeOf(error);
+      const code = errnoCode(error);
       if (obstacles[code] !== undefined) return { obstacle: `${at} ${obstacles[code]}` };
       if ((code !== 'ENOENT' && code !== 'ENOTDIR') || at === dirname(at)) throw error;
     }
@@ -82,7 +83,7 @@ async function identityOf(path: string): Promise<string | null> {
     const { dev, ino } = await stat(path, { bigint: true });
     return `${dev}:${ino}`;
   } catch (error) {
-    return ['ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? '' : null;
+    return ['ENOENT', 'ENOTDIR'].includes(errnoCode(error)) ? '' : null;
   }
 }
 
@@ -100,14 +101,5 @@ function isNoexec(path: string): boolean {
 }
 
 function readIfThere(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return null;
-    throw error;
-  }
-}
-
-function codeOf(error: unknown): string {
-  return isNativeError(error) ? String(Reflect.get(error, 'code')) : '';
+  return unlessMissing(() => readFileSync(path, 'utf8'));
 }

@@ -6,6 +6,11 @@ import { UnitFiles } from '../files/unit-files.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import type { LeaseGuardOptions } from './lease-guard.ts';
 
+interface WriteContext {
+  readonly hostDirectories: readonly string[];
+  readonly startGuard: () => Promise<void>;
+}
+
 /**
  * muster's own unit files, and the lease guard, which is installed while units are bound to the
  * lease. These "lease-bound" units have `OnPartition=stop`.
@@ -37,13 +42,7 @@ export class LeaseBoundUnits {
   async write(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-    {
-      hostDirectories,
-      startGuard,
-    }: {
-      readonly hostDirectories: readonly string[];
-      readonly startGuard: () => Promise<void>;
-    },
+    { hostDirectories, startGuard }: WriteContext,
   ): Promise<FileWrite> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);

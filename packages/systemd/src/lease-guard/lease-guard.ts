@@ -158,13 +158,8 @@ export class LeaseGuard {
 
 /** @returns whether the file was written */
 function replaceIfOther(path: string, content: string): boolean {
-  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) {
-    if (readFileSync(path, 'utf8') === content) return false;
-  }
-  replace(path, content);
-  return true;
-}
-
-function replace(path: string, content: string): void {
+  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  if (isFile && readFileSync(path, 'utf8') === content) return false;
   replaceFile(path, content, { temporary: `${path}.${process.pid}.tmp`, mode: 0o644 });
+  return true;
 }

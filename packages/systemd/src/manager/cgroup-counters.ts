@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { UnitCounters } from '@muster/core';
 import type { ManagerKind } from '../files/locations.ts';
+import { unlessMissing } from '../programs/system-errors.ts';
 
 /* The files are those of the kernel's cgroup v2. They are in memory, so the reads are synchronous. */
 
@@ -19,7 +20,8 @@ export function countsMemory(cgroup: string): boolean {
 
 /** Yields name and cgroup of all units but slices. What a unit has made below its own cgroup is no unit. */
 export function* unitCgroups(parent: string): Generator<[string, string]> {
-  for (const entry of unlessGone(() => readdirSync(parent, { withFileTypes: true })) ?? []) {
+  for (const entry of unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV') ??
+    []) {
     if (!entry.isDirectory()) continue;
     const path = join(parent, entry.name);
     if (entry.name.endsWith('.slice')) yield* unitCgroups(path);
@@ -52,17 +54,7 @@ export function readCounters(cgroup: string | undefined): Omit<UnitCounters, 'un
   };
 }
 
+/** A disabled controller has no files, and a cgroup that is removed during a read gives ENODEV. */
 function readIn(cgroup: string, file: string): string | null {
-  return unlessGone(() => readFileSync(join(cgroup, file), 'utf8'));
-}
-
-/** A controller that is off has no files, and a cgroup that goes while it is read gives ENODEV. */
-function unlessGone<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    const code = typeof error === 'object' && error !== null && 'code' in error && error.code;
-    if (code === 'ENOENT' || code === 'ENODEV') return null;
-    throw error;
-  }
+  return unlessMissing(() => readFileSync(join(cgroup, file), 'utf8'), 'ENODEV');
 }

@@ -1,5 +1,7 @@
+import { existsSync, readlinkSync } from 'node:fs';
 import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
+import { errnoCode } from '../programs/system-errors.ts';
 import type { SkippedStarts } from './skipped-starts.ts';
 
 export interface ExecWaitsOptions {
@@ -125,5 +127,24 @@ export class ExecWaits {
       log.debug({ err, unit }, 'cannot see whether the program has been executed');
     }
     if (isHeld()) this.#release(unit);
+  }
+}
+
+/** Since systemd 255, the executor prepares a service. Before, a fork of the manager did. */
+const systemdProgram = /\/systemd(?:-executor)?(?: \(deleted\))?$/;
+
+/**
+ * Returns whether a child of systemd still runs systemd's code, or has ended and is not reaped yet.
+ * systemd reaps a process after it has changed the state of its unit.
+ * @throws if this process may not look at the other one
+ */
+export function isBeforeExec(pid: number): boolean {
+  try {
+    return systemdProgram.test(readlinkSync(`/proc/${pid}/exe`));
+  } catch (error) {
+    const code = errnoCode(error);
+    // A process that has ended has no program any more.
+    if (code === 'ENOENT' || code === 'ESRCH') return existsSync(`/proc/${pid}`);
+    throw error;
   }
 }

@@ -2,19 +2,12 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Inspector, UnitUse } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
+import { unitClash } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
-import { unitClash } from '../files/host-clashes.ts';
+import { runProgram } from '../programs/run-program.ts';
 import { readJournal } from './journal.ts';
-import {
-  errorOutputLimit,
-  endOf,
-  firstLine,
-  programRunner,
-  readText,
-  refusePatterns,
-} from './program.ts';
-import type { Program } from './program.ts';
+import { plainOutputEnvironment } from './program.ts';
 
 export interface InspectorOptions {
   readonly manager: ManagerKind;
@@ -24,30 +17,34 @@ export interface InspectorOptions {
   readonly unitsUpDirectory?: string;
 }
 
-const statusLimitMs = 20_000;
+const timeoutMs = 20_000;
 
 /** Opens an inspector that runs systemctl and journalctl on this machine. */
 export function openInspector(options: InspectorOptions): Inspector {
-  const run = programRunner(options.env);
   return {
     status: async (unit, project) => {
       refuseClash(project);
       refusePatterns(unit);
-      return collect(run('systemctl', statusArgs(options.manager, unit)));
+      return runSystemctl(statusArgs(options.manager, unit), options.env);
     },
     use: async (units) => {
       for (const unit of units) refusePatterns(unit);
       const up = await unitsUp(options);
       const running = units.filter((unit) => up.has(unit));
       if (running.length === 0) return [];
-      return parseUse(await collect(run('systemctl', useArgs(options.manager, running))));
+      return parseUse(await runSystemctl(useArgs(options.manager, running), options.env));
     },
     journal: (unit, query, signal, project) => {
       refuseClash(project);
       for (const name of [unit, ...(query.forMerge?.moreUnits ?? [])]) refusePatterns(name);
-      return readJournal(run, { manager: options.manager, unit, query }, signal);
+      return readJournal(options.env, { manager: options.manager, unit, query }, signal);
     },
   };
+}
+
+/** systemctl and journalctl accept patterns as names, and would return other units. */
+function refusePatterns(unit: string): void {
+  if (/[*?[\]]/.test(unit)) throw new InvalidInputError(`${unit} is a pattern, not a unit name`);
 }
 
 function refuseClash(project: string | undefined): void {
@@ -122,22 +119,18 @@ function parseUse(text: string): UnitUse[] {
  * Returns the output of systemctl. Its exit status describes the unit and is no error if there is
  * output. Status 4 says that the unit does not exist.
  */
-async function collect(child: Program): Promise<string> {
-  const timer = setTimeout(() => child.kill('SIGKILL'), statusLimitMs);
-  try {
-    const [out, errorOutput, ended] = await Promise.all([
-      readText(child.stdout, Infinity),
-      readText(child.stderr, errorOutputLimit),
-      endOf(child),
-    ]);
-    if (ended.signal === 'SIGKILL') {
-      throw new SystemdUnavailableError(
-        `systemctl gave no answer within ${statusLimitMs / 1000} s`,
-      );
-    }
-    if (out !== '' || ended.code === 4) return out + errorOutput;
-    throw new SystemdUnavailableError(`systemctl failed: ${firstLine(errorOutput, ended)}`);
-  } finally {
-    clearTimeout(timer);
-  }
+async function runSystemctl(args: readonly string[], env: Environment): Promise<string> {
+  const options = { env: plainOutputEnvironment(env), timeoutMs };
+  const { status, signal, errorCode, stdout, stderr } = await runProgram(
+    ['systemctl', ...args],
+    options,
+  );
+  if (signal === 'SIGKILL')
+    throw new SystemdUnavailableError(`systemctl gave no answer within ${timeoutMs / 1000} s`);
+  if (stdout !== '' || status === 4) return stdout + stderr;
+  const reason =
+    errorCode === null
+      ? `it ended with ${signal ?? `status ${status}`}`
+      : `spawn systemctl ${errorCode}`;
+  throw new SystemdUnavailableError(`systemctl failed: ${stderr.split('\n')[0] || reason}`);
 }

@@ -56,8 +56,7 @@ export class JobTable {
   removed(path: string, unit: string, result: string): readonly JobEnd[] {
     if (this.#outstanding > 0) this.#early.set(path, result);
     const requests = this.#requests.get(path) ?? [];
-    this.#requests.delete(path);
-    for (const request of requests) request.onGone();
+    this.lost([path]);
     // A restarted manager reuses job numbers. If the unit differs, this is not the requested job.
     return requests
       .filter((request) => request.unit === unit)

@@ -1,8 +1,7 @@
 import type { JournalQuery } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
-import type { ManagerKind } from '../files/locations.ts';
-import { asBytes, errorOutputLimit, endOf, endProgram, firstLine, readText } from './program.ts';
-import type { Program, RunProgram } from './program.ts';
+import type { Environment, ManagerKind } from '../files/locations.ts';
+import { startJournalctl } from './program.ts';
 
 export interface JournalRequest {
   readonly manager: ManagerKind;
@@ -58,7 +57,7 @@ function runMatches(manager: ManagerKind, unit: string, id: string): string[] {
  * @throws {InvalidInputError} for a pattern, time or format that journalctl refuses
  */
 export async function* readJournal(
-  run: RunProgram,
+  env: Environment,
   request: JournalRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
@@ -67,14 +66,14 @@ export async function* readJournal(
   // Versions of journalctl differ in which lines of a span of time they count.
   const hasSpan = query.forMerge !== undefined && (query.since ?? query.until) !== undefined;
   if ((query.grep !== undefined || hasSpan) && query.lines !== null && query.lines > 0) {
-    yield* lastMatches(run, request, signal);
+    yield* lastMatches(env, request, signal);
     return;
   }
   if (query.follow) {
-    await check(run, request, signal);
+    await check(env, request, signal);
     yield new Uint8Array();
   }
-  yield* show(() => run('journalctl', journalArgs(request)), query, signal);
+  yield* show(env, journalArgs(request), query, signal);
 }
 
 /**
@@ -84,50 +83,49 @@ export async function* readJournal(
  * prints from there. The result may contain a match that is logged between the two runs.
  */
 async function* lastMatches(
-  run: RunProgram,
+  env: Environment,
   request: JournalRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { query } = request;
-  await check(run, request, signal);
+  await check(env, request, signal);
   if (query.follow) yield new Uint8Array();
   const search = { ...request, query: { ...query, follow: false, output: 'json' } };
   const args = [...journalArgs(search), '--reverse', '--output-fields=PRIORITY'];
-  const oldest = await lastLine(show(() => run('journalctl', args), search.query, signal));
+  const oldest = await lastLine(show(env, args, search.query, signal));
   if (signal.aborted || (oldest === '' && !query.follow)) return;
   const all = { ...request, query: { ...query, lines: null } };
   const cursor = oldest === '' ? null : cursorOf(oldest);
-  yield* show(() => run('journalctl', journalArgs(all, cursor)), query, signal);
+  yield* show(env, journalArgs(all, cursor), query, signal);
 }
 
 /** Lets journalctl check the query without printing anything. @throws {InvalidInputError} */
-async function check(run: RunProgram, request: JournalRequest, signal: AbortSignal): Promise<void> {
+async function check(
+  env: Environment,
+  request: JournalRequest,
+  signal: AbortSignal,
+): Promise<void> {
   const query = { ...request.query, follow: false, lines: 0 };
-  const pieces = show(() => run('journalctl', journalArgs({ ...request, query })), query, signal);
-  await lastLine(pieces);
+  await lastLine(show(env, journalArgs({ ...request, query }), query, signal));
 }
 
 async function* show(
-  start: () => Program,
+  env: Environment,
+  args: readonly string[],
   query: JournalQuery,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   if (signal.aborted) return;
-  const child = start();
-  const kill = (): void => endProgram(child);
-  signal.addEventListener('abort', kill);
-  const ended = endOf(child);
-  const errorOutput = readText(child.stderr, errorOutputLimit);
+  const { stdout, errorOutput, ended, kill } = startJournalctl(args, env, signal);
   try {
-    for await (const chunk of child.stdout) yield asBytes(chunk);
+    for await (const chunk of stdout) yield chunk;
     const end = await ended;
-    if (signal.aborted || end.code === 0) return;
+    if (signal.aborted || end.status === 0) return;
     const message = withoutNotices(await errorOutput);
     // With --grep, journalctl ends like this when nothing matches.
-    if (query.grep !== undefined && end.code === 1 && message === '') return;
-    throw refusal(firstLine(message, end));
+    if (query.grep !== undefined && end.status === 1 && message === '') return;
+    throw refusal(message.split('\n')[0] || end.reason);
   } finally {
-    signal.removeEventListener('abort', kill);
     kill();
     await Promise.allSettled([ended, errorOutput]);
   }

@@ -15,28 +15,27 @@ import type {
   Unsubscribe,
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
-import { asArray, asString } from '../dbus/dbus-values.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import { MessageBusLink } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
+import { asArray, asString } from '../dbus/dbus-values.ts';
+import { ManagerCalls, managerMatches } from '../dbus/manager-calls.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
 import { checkPrefix } from '../dbus/unit-names.ts';
 import { UnitRows } from '../dbus/unit-rows.ts';
 import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
-import { readRunMark, writeRunMark } from '../files/run-marks.ts';
-import { isBeforeExec } from './before-exec.ts';
-import { ExecWaits } from './exec-waits.ts';
-import { JobTable } from './job-table.ts';
-import { localPorts } from './local-ports.ts';
-import { LocalTimers } from './local-timers.ts';
 import {
   defaultBusAddress,
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import { ManagerCalls, managerMatches } from '../dbus/manager-calls.ts';
+import { readRunMark, writeRunMark } from '../files/run-marks.ts';
+import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
+import { ExecWaits, isBeforeExec } from './exec-waits.ts';
+import { JobTable } from './job-table.ts';
+import { localPorts } from './local-ports.ts';
+import { LocalTimers } from './local-timers.ts';
 import { SkippedStarts } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 import { UnitList } from './unit-list.ts';
@@ -347,7 +346,7 @@ class LocalSystemd implements Systemd {
 
   #reload(): Promise<void> {
     this.#nextReload = null;
-    const reloading = this.#slowReload().finally(() => {
+    const reloading = this.#reloadAndRecord().finally(() => {
       this.#reloading = null;
       this.#list.invalidate();
     });
@@ -355,7 +354,7 @@ class LocalSystemd implements Systemd {
     return reloading;
   }
 
-  async #slowReload(): Promise<void> {
+  async #reloadAndRecord(): Promise<void> {
     const reloadEnded = this.#units.reloadBegins();
     await this.#calls.reload();
     reloadEnded();

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { parseRecord, withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
-import { endOf, endProgram, programRunner } from './program.ts';
+import { runProgram } from '../programs/run-program.ts';
+import { plainOutputEnvironment } from './program.ts';
 
 export interface OomKillOptions {
   readonly manager: ManagerKind;
@@ -19,8 +19,8 @@ export interface OomKillOptions {
 const outOfMemory = 'fe6faa94e7774663a0da52717891d8ef';
 /** The message about a kill is in the journal after this time at the latest. */
 const loggedAfterMs = 60_000;
-const patienceMs = 1000;
-const journalLimitMs = 60_000;
+const maxWaitMs = 1000;
+const journalTimeoutMs = 60_000;
 /** The pause after a failed search is so many times as long as the search, which spares the disk. */
 const pauseFactor = 10;
 
@@ -53,7 +53,7 @@ export class OomKills {
     }
     if (!this.#kernel.isCounted && !signal.aborted && clock.monotonic() >= this.#pausedUntil) {
       this.#reading ??= this.#readJournal().finally(() => (this.#reading = null));
-      await withTimeout(this.#reading, patienceMs, clock);
+      await withTimeout(this.#reading, maxWaitMs, clock);
     }
     return this.#isKnown ? this.#counts : null;
   }
@@ -64,7 +64,8 @@ export class OomKills {
     const began = clock.monotonic();
     const isLast = began - kernel.seenAt >= loggedAfterMs;
     const field = manager === 'user' ? 'USER_UNIT' : 'UNIT';
-    const child = programRunner({ ...env, NOTIFY_SOCKET: undefined })('journalctl', [
+    const command = [
+      'journalctl',
       '--boot',
       '--output=json',
       `--output-fields=${field}`,
@@ -73,24 +74,19 @@ export class OomKills {
       `MESSAGE_ID=${outOfMemory}`,
       // Any process can log this id, but only journald sets fields that begin with `_`.
       manager === 'user' ? `_UID=${process.getuid?.() ?? 0}` : '_PID=1',
-    ]);
-    const end = (): void => endProgram(child);
-    const timer = setTimeout(end, journalLimitMs);
-    signal.addEventListener('abort', end);
-    const ended = endOf(child);
-    child.stderr.resume();
-    createInterface({ input: child.stdout }).on('line', (line) => {
+    ];
+    const options = { env: plainOutputEnvironment(env), timeoutMs: journalTimeoutMs, signal };
+    const { status, stdout } = await runProgram(command, options);
+    for (const line of stdout.split('\n')) {
       const entry = parseRecord(line, (f) => ({ unit: f.text(field), cursor: f.text('__CURSOR') }));
-      if (entry.type === 'malformed' || entry.record.cursor === this.#cursor) return;
+      if (entry.type === 'malformed' || entry.record.cursor === this.#cursor) continue;
       const { unit, cursor } = entry.record;
       this.#counts.set(unit, (this.#counts.get(unit) ?? 0) + 1);
       this.#cursor = cursor;
-    });
-    this.#isKnown = (await ended).code === 0;
+    }
+    this.#isKnown = status === 0;
     kernel.isCounted = this.#isKnown && isLast;
     const now = clock.monotonic();
     if (!this.#isKnown) this.#pausedUntil = now + (now - began) * pauseFactor;
-    clearTimeout(timer);
-    signal.removeEventListener('abort', end);
   }
 }

@@ -1,74 +1,50 @@
-import { spawn } from 'node:child_process';
-import type { ChildProcessByStdio } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { InvalidInputError } from '@muster/core';
+import type { Environment } from '../files/locations.ts';
+import { startProgram } from '../programs/run-program.ts';
 
-/** A running program of systemd, such as `journalctl`. */
-export type Program = ChildProcessByStdio<null, Readable, Readable>;
+const maxErrorOutputLength = 4_096;
 
-/** Starts a program of systemd without colours and without a pager. */
-export type RunProgram = (command: string, args: readonly string[]) => Program;
-
-/** How many bytes of a program's standard error are kept. */
-export const errorOutputLimit = 4_096;
-
-/** How a program ended. */
-export interface ProgramEnd {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-  /** Why the program could not be started. null: it was started. */
-  readonly problem: string | null;
+interface Journalctl {
+  readonly stdout: Readable;
+  /** Resolves with the start of the standard error, when that is closed. */
+  readonly errorOutput: Promise<string>;
+  /** Resolves with the exit status, and a phrase that says how the process ended. */
+  readonly ended: Promise<{ readonly status: number | null; readonly reason: string }>;
+  /** Terminates the process if it is still running. */
+  readonly kill: () => void;
 }
 
-export function programRunner(env: Readonly<Record<string, string | undefined>>): RunProgram {
-  return (command, args) =>
-    spawn(command, args, {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...env, SYSTEMD_COLORS: '0', SYSTEMD_PAGER: '' },
-    });
+/** Returns the environment in which systemctl and journalctl use neither colours nor a pager. */
+export function plainOutputEnvironment(env: Environment): Environment {
+  return { ...env, SYSTEMD_COLORS: '0', SYSTEMD_PAGER: '' };
 }
 
-/** Ends the program if it is still running. */
-export function endProgram(child: Program): void {
-  // Without a pid the program was never started, and the signal could reach our own process group.
-  if (child.pid !== undefined) child.kill('SIGTERM');
-}
-
-export function endOf(child: Program): Promise<ProgramEnd> {
-  return new Promise((resolve) => {
-    child.once('error', (error) => resolve({ code: null, signal: null, problem: error.message }));
-    child.once('close', (code, signal) => resolve({ code, signal, problem: null }));
+/** Starts journalctl for a caller that streams its output. An abort of `signal` terminates it. */
+export function startJournalctl(
+  args: readonly string[],
+  env: Environment,
+  signal: AbortSignal,
+): Journalctl {
+  const child = startProgram(['journalctl', ...args], { env: plainOutputEnvironment(env) });
+  const kill = (): void => {
+    signal.removeEventListener('abort', kill);
+    // Without a pid the start has failed, and the signal could reach our own process group.
+    if (child.pid !== undefined) child.kill('SIGTERM');
+  };
+  signal.addEventListener('abort', kill);
+  const ended: Journalctl['ended'] = new Promise((resolve) => {
+    child.once('error', (error) => resolve({ status: null, reason: error.message }));
+    child.once('close', (status, killedBy) =>
+      resolve({ status, reason: `it ended with ${killedBy ?? `status ${status}`}` }),
+    );
   });
+  return { stdout: child.stdout, errorOutput: readErrorOutput(child.stderr), ended, kill };
 }
 
-/** Reads a stream to its end, and returns about the first `limit` bytes as text. */
-export async function readText(from: Readable, limit: number): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of from) {
-    const bytes = asBytes(chunk);
-    if (size < limit) chunks.push(bytes);
-    size += bytes.length;
-  }
-  return Buffer.concat(chunks).toString('utf8');
-}
-
-export function asBytes(chunk: unknown): Uint8Array {
-  if (Buffer.isBuffer(chunk)) return chunk;
-  throw new Error('the output of a program is not a buffer');
-}
-
-/** Returns the first line of the program's error message, or how it ended if there is none. */
-export function firstLine(errorOutput: string, ended: ProgramEnd): string {
-  const line = errorOutput.split('\n')[0] ?? '';
-  if (line !== '') return line;
-  return ended.problem ?? `it ended with ${ended.signal ?? `status ${ended.code}`}`;
-}
-
-/**
- * systemctl and journalctl accept patterns as names, and would return other units.
- * @throws {InvalidInputError}
- */
-export function refusePatterns(unit: string): void {
-  if (/[*?[\]]/.test(unit)) throw new InvalidInputError(`${unit} is a pattern, not a unit name`);
+/** Reads a program's standard error to its end, and returns about the first 4 KiB as text. */
+export async function readErrorOutput(stderr: Readable): Promise<string> {
+  let text = '';
+  for await (const piece of stderr.setEncoding('utf8'))
+    if (text.length < maxErrorOutputLength) text += String(piece);
+  return text;
 }

@@ -1,7 +1,7 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { isNativeError } from 'node:util/types';
 import { waitsForRestart } from '@muster/core';
 import type { Clock, LoadedUnit } from '@muster/core';
+import { unlessMissing } from '../programs/system-errors.ts';
 
 /** The list is read again after this time, even if there is no sign of a change. */
 const maxAgeMs = 10_000;
@@ -82,12 +82,7 @@ export class UnitList {
 
   /** Nanoseconds since the epoch. null: systemd exports nothing. */
   #exportsChanged(): bigint | null {
-    try {
-      return statSync(this.#exportDirectory, { bigint: true }).mtimeNs;
-    } catch (error) {
-      if (isNativeError(error) && Reflect.get(error, 'code') === 'ENOENT') return null;
-      throw error;
-    }
+    return unlessMissing(() => statSync(this.#exportDirectory, { bigint: true }).mtimeNs);
   }
 }
 

@@ -1,6 +1,7 @@
 import { neededImages, parseUnitFile } from '@muster/core';
 import type { Environment } from '../files/locations.ts';
-import { PodmanError, runCommand } from './run-command.ts';
+import { runProgram } from '../programs/run-program.ts';
+import { PodmanError } from './podman-error.ts';
 
 /** `unchecked`: the container has no health check. `absent`: podman does not list it as running. */
 export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
@@ -8,7 +9,7 @@ export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'abse
 type Verdicts = ReadonlyMap<string, Verdict>;
 
 const format = '{{index .Labels "PODMAN_SYSTEMD_UNIT"}} {{.Status}}';
-const limitMs = 10_000;
+const timeoutMs = 10_000;
 
 /**
  * Reads what podman says about the health of containers. podman runs `HealthCmd=` by a timer of its
@@ -39,10 +40,10 @@ export class ContainerHealth {
   }
 
   async #list(args: readonly string[]): Promise<Verdicts> {
-    const options = { env: this.#env, limitMs, signal: this.#closed.signal };
+    const options = { env: this.#env, timeoutMs, signal: this.#closed.signal };
     const command = ['podman', ...args, 'ps', '--format', format];
-    const { status, stdout, stderr } = await runCommand(command, options);
-    if (status !== 0) throw new PodmanError(`podman ps failed: ${stderr.trim().slice(0, 200)}`);
+    const { status, stdout, errorText } = await runProgram(command, options);
+    if (status !== 0) throw new PodmanError(`podman ps failed: ${errorText.trim().slice(0, 200)}`);
     return new Map(stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', verdictIn(line)]));
   }
 }

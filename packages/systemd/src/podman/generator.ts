@@ -12,9 +12,10 @@ import { generatorInput, generatorRefusal, noQuadlet, parseUnitFile } from '@mus
 import type { QuadletSource } from '@muster/core';
 import { markGenerated } from '../files/generated-text.ts';
 import { writingTo } from '../files/replace-file.ts';
+import { runProgram } from '../programs/run-program.ts';
+import type { ProgramOptions } from '../programs/run-program.ts';
 import { adaptService } from './adapt-service.ts';
-import { PodmanError, runCommand } from './run-command.ts';
-import type { CommandOptions } from './run-command.ts';
+import { PodmanError } from './podman-error.ts';
 
 /** Returns null if there is none, or if it is masked by a link to /dev/null or an empty file. */
 function findGenerator(paths: readonly string[]): string | null {
@@ -33,7 +34,7 @@ export function podmanVersionReader(paths: readonly string[]): () => Promise<str
     if (generator === null) return undefined;
     const stamp = `${generator} ${statSync(generator).ctimeMs}`;
     if (stamp !== known.stamp) {
-      const { stdout } = await runCommand([generator, '-version'], { env: {}, limitMs: 5_000 });
+      const { stdout } = await runProgram([generator, '-version'], { env: {}, timeoutMs: 5_000 });
       known = { stamp, version: /^\d\S{0,40}/.exec(stdout)?.[0] ?? 'unknown' };
     }
     return known.version;
@@ -47,9 +48,12 @@ export function podmanVersionReader(paths: readonly string[]): () => Promise<str
  */
 export async function generateService(
   { unit, hash, text }: QuadletSource,
-  options: CommandOptions & { readonly paths: readonly string[]; readonly directory: string },
+  {
+    paths,
+    directory,
+    ...options
+  }: ProgramOptions & { readonly paths: readonly string[]; readonly directory: string },
 ): Promise<string> {
-  const { paths, directory } = options;
   const generator = findGenerator(paths);
   if (generator === null) throw new PodmanError(`this machine ${noQuadlet}`);
   const [input, output] = [join(directory, 'in'), join(directory, 'out')];
@@ -62,12 +66,12 @@ export async function generateService(
       for (const [name, content] of files) writeFileSync(join(input, name), content);
     });
     const env = { ...options.env, QUADLET_UNIT_DIRS: input };
-    const ran = await runCommand([generator, '-no-kmsg-log', output], { ...options, env });
+    const ran = await runProgram([generator, '-no-kmsg-log', output], { ...options, env });
     const services = readServices(output);
     // A file that is left out counts as refused, whatever the exit status is.
     if (ran.status !== 0 || !services.has(unit) || services.size < files.size) {
       throw new PodmanError(
-        generatorRefusal(ran.stderr, input) ??
+        generatorRefusal(ran.errorText, input) ??
           `podman made no service of one of ${[...files.keys()].join(', ')}: it may be too old`,
       );
     }

@@ -2,10 +2,11 @@ import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { linkSignals } from '@muster/core';
 import type { NeededImage } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
-import { PodmanError, runCommand } from './run-command.ts';
-import type { CommandResult } from './run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import { PodmanError } from './podman-error.ts';
 
 interface PullOptions {
   readonly manager: ManagerKind;
@@ -67,24 +68,27 @@ export class ImagePulls {
 
   async #run(service: string, image: NeededImage, canceled: AbortSignal): Promise<void> {
     const { manager, env, directory, signal: closed } = this.#options;
-    const untilEnd = { env, limitMs: 0, signal: AbortSignal.any([closed, canceled]) };
     const systemctl = (verb: string): string[] => ['systemctl', `--${manager}`, verb, service];
     const log = join(directory, service);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const command = ['systemd-run', `--${manager}`, ...runArguments(service, image, log)];
-    let ran: CommandResult = await runCommand(command, untilEnd);
+    const { signal, unlink } = linkSignals([closed, canceled]);
+    const untilEnd = { env, timeoutMs: Infinity, signal };
+    let ran = await runProgram(command, untilEnd);
     // The service exists already if an earlier musterd began it. A start then waits for its end.
     if (ran.status !== 0) {
-      const { stdout } = await runCommand(systemctl('is-active'), untilEnd);
-      if (stdout.trim() === 'activating') ran = await runCommand(systemctl('start'), untilEnd);
+      const { stdout } = await runProgram(systemctl('is-active'), untilEnd);
+      if (stdout.trim() === 'activating') ran = await runProgram(systemctl('start'), untilEnd);
     }
+    unlink();
     closed.throwIfAborted();
-    if (canceled.aborted) await runCommand(systemctl('stop'), { env, signal: closed });
+    if (canceled.aborted)
+      await runProgram(systemctl('stop'), { env, timeoutMs: commandTimeoutMs, signal: closed });
     // There is no such file if systemd could not start podman.
     const said = await readFile(log, 'utf8').catch(() => '');
     await rm(log, { force: true });
     if (ran.status === 0) return;
-    throw new PodmanError(`cannot pull ${image.source}: ${failureReason(said || ran.stderr)}`);
+    throw new PodmanError(`cannot pull ${image.source}: ${failureReason(said || ran.errorText)}`);
   }
 }
 

@@ -1,12 +1,13 @@
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { generatorPaths, neededImages, parseUnitFile } from '@muster/core';
+import { generatorPaths, Mutex, neededImages, parseUnitFile } from '@muster/core';
 import type { Containers, NeededImage, QuadletSource } from '@muster/core';
-import { Semaphore } from '../dbus/semaphore.ts';
 import { machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { generateService } from './generator.ts';
 import { ImagePulls } from './image-pulls.ts';
-import { PodmanError, runCommand } from './run-command.ts';
+import { PodmanError } from './podman-error.ts';
 import { StoredImages } from './stored-images.ts';
 
 interface PodmanOptions {
@@ -23,7 +24,7 @@ export class Podman implements Containers {
   readonly #options: PodmanOptions;
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
-  readonly #turns = new Semaphore({ maxPermits: 1 });
+  readonly #turns = new Mutex();
   readonly #pulls: ImagePulls;
   readonly #stored: StoredImages;
   /** Open questions whether an image is there. All units with that image share the answer. */
@@ -31,8 +32,10 @@ export class Podman implements Containers {
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;
+    // Each running pull listens to this signal.
+    setMaxListeners(Infinity, signal);
     this.#options = options;
-    this.#stored = new StoredImages({ env: options.env, signal });
+    this.#stored = new StoredImages({ env: options.env, timeoutMs: Infinity, signal });
     this.#pulls = new ImagePulls({
       ...options,
       directory: join(options.directory, 'pulls'),
@@ -44,7 +47,8 @@ export class Podman implements Containers {
     const { manager, env, generatorPaths: paths = generatorPaths(manager) } = this.#options;
     const directory = join(this.#options.directory, 'quadlet');
     const { signal } = this.#closed;
-    return this.#turns.run(() => generateService(source, { paths, directory, env, signal }));
+    const options = { paths, directory, env, signal, timeoutMs: commandTimeoutMs };
+    return this.#turns.run(() => generateService(source, options));
   }
 
   async provideImages(
@@ -85,12 +89,13 @@ export class Podman implements Containers {
   /** If podman fails, the answer is no: the pull that follows tells the user why. */
   #has({ name, globalArgs }: NeededImage): Promise<boolean> {
     const command = ['podman', ...globalArgs, 'image', 'exists', '--', name];
-    const options = { env: this.#options.env, signal: this.#closed.signal };
+    const { signal } = this.#closed;
+    const options = { env: this.#options.env, timeoutMs: commandTimeoutMs, signal };
     const key = JSON.stringify(command);
     const answer =
       this.#questions.get(key) ??
       this.#turns
-        .run(async () => (await runCommand(command, options)).status === 0)
+        .run(async () => (await runProgram(command, options)).status === 0)
         .finally(() => this.#questions.delete(key));
     this.#questions.set(key, answer);
     return answer;

@@ -1,6 +1,7 @@
 import type { Environment } from '../files/locations.ts';
-import { PodmanError, runCommand } from './run-command.ts';
-import type { CommandResult } from './run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import type { ProgramResult } from '../programs/run-program.ts';
+import { PodmanError } from './podman-error.ts';
 
 /**
  * Secrets of podman that stand for files. podman's shell driver reads the file whenever a container
@@ -53,14 +54,15 @@ export class SecretLinks {
   }
 
   async #succeed(args: readonly string[], what: string): Promise<void> {
-    const { status, stderr } = await this.#run(args);
+    const { status, errorText } = await this.#run(args);
     if (status === 0) return;
-    const reason = stderr.trim().split('\n').at(-1) ?? '';
+    const reason = errorText.trim().split('\n').at(-1) ?? '';
     throw new PodmanError(`podman cannot ${what}: ${reason}`);
   }
 
   /** podman insists on a value for a new secret, which the driver's `store` then drops. */
-  #run(args: readonly string[]): Promise<CommandResult> {
-    return runCommand(['podman', 'secret', ...args], { env: { ...this.#env, PLACEHOLDER: '-' } });
+  #run(args: readonly string[]): Promise<ProgramResult> {
+    const env = { ...this.#env, PLACEHOLDER: '-' };
+    return runProgram(['podman', 'secret', ...args], { env, timeoutMs: commandTimeoutMs });
   }
 }

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess, ChildProcessByStdio, SpawnOptions } from 'node:child_process';
 import type { Readable } from 'node:stream';
+import { errnoCode } from './system-errors.ts';
 
 /** A child process without input, whose standard output and standard error are pipes. */
 export type PipedProcess = ChildProcessByStdio<null, Readable, Readable>;
@@ -33,6 +34,9 @@ export interface ProgramResult {
   readonly errorText: string;
 }
 
+/** The timeout for a short command of podman or systemd. */
+export const commandTimeoutMs = 30_000;
+
 const maxOutputLength = 64 * 1024 ** 2;
 
 /**
@@ -46,6 +50,7 @@ export function startProgram(
 export function startProgram(command: readonly string[], options: SpawnOptions): ChildProcess;
 export function startProgram(
   [program = '', ...args]: readonly string[],
+  // oxlint-disable-next-line node/no-process-env -- the same default as in `spawn`
   { env = process.env, stdio = ['ignore', 'pipe', 'pipe'], ...options }: SpawnOptions,
 ): ChildProcess {
   return spawn(program, args, { ...options, stdio, env: { ...env, NOTIFY_SOCKET: undefined } });
@@ -60,8 +65,7 @@ export async function runProgram(
   if (options.signal?.aborted === true)
     return { ...output, status: null, signal: null, errorCode: 'ABORT_ERR', errorText: 'canceled' };
   const exit = await collectOutput(command, options, output).catch((error: unknown) => {
-    const hasCode = typeof error === 'object' && error !== null && 'code' in error;
-    return { status: null, signal: null, errorCode: hasCode ? String(error.code) : 'UNKNOWN' };
+    return { status: null, signal: null, errorCode: errnoCode(error) };
   });
   const why = exit.errorCode === 'ETIMEDOUT' ? 'it took too long' : (exit.errorCode ?? exit.signal);
   const errorText = exit.status === null ? `cannot run ${command[0]}: ${why}` : output.stderr;

@@ -1,6 +1,6 @@
-import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { parseUnitName } from '@muster/core';
+import { startProgram } from '../programs/run-program.ts';
 import type { RunParts } from './run-units.ts';
 
 export function inputScope(copy: string): string {
@@ -18,10 +18,8 @@ export function holdInput(
   socket: Socket,
 ): Promise<void> {
   const args = [`--${manager}`, '--scope', '--quiet', '--collect', `--unit=${inputScope(copy)}`];
-  const child = spawn('systemd-run', [...args, '/bin/sh', '-c', 'exec sleep infinity >&-'], {
-    env: { ...env, NOTIFY_SOCKET: undefined },
-    stdio: ['ignore', 'pipe', 'ignore', socket],
-  });
+  const command = ['systemd-run', ...args, '/bin/sh', '-c', 'exec sleep infinity >&-'];
+  const child = startProgram(command, { env, stdio: ['ignore', 'pipe', 'ignore', socket] });
   child.unref();
   child.on('exit', (status) => {
     if (status) log.warn({ unit: copy, status }, 'systemd-run cannot hold the input of a run open');

@@ -1,11 +1,11 @@
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RunHandle, RunRequest, RunResult } from '@muster/core';
 import fc from 'fast-check';
+import type { RunHandle, RunRequest, RunResult } from '@muster/core';
 import { UnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
@@ -114,7 +114,8 @@ function suite(): void {
     await runner.close();
     const list = ['systemctl', '--user', 'list-units', '--no-legend', 'muster-run-*'];
     const left =
-      (await runCommand(list, manager)).stdout + readdirSync(manager.unitDirectory).join(' ');
+      (await runProgram(list, { env: manager.env, timeoutMs: commandTimeoutMs })).stdout +
+      readdirSync(manager.unitDirectory).join(' ');
     if (left.includes('muster-run-')) throw new Error(`something is left: ${left}`);
   });
 
@@ -245,7 +246,10 @@ function suite(): void {
       script('trap "exit 0" TERM; touch polite; while :; do sleep 0.05; done'),
     );
     await untilFile('polite');
-    await runCommand(['systemctl', '--user', 'stop', run.unit], manager);
+    await runProgram(['systemctl', '--user', 'stop', run.unit], {
+      env: manager.env,
+      timeoutMs: commandTimeoutMs,
+    });
     expect(await run.result).toMatchObject({ type: 'unknown' });
   });
 

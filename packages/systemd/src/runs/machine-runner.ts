@@ -1,10 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Listeners, messageOf, RunRefusedError } from '@muster/core';
+import { Listeners, messageOf, Mutex, RunRefusedError } from '@muster/core';
 import type { RunHandle, Runner, RunRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { Semaphore } from '../dbus/semaphore.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { Inhibitor } from '../host/host-system.ts';
 import { LocalRun } from './local-run.ts';
@@ -32,7 +31,7 @@ export class MachineRunner implements Runner {
   readonly #directory: string;
   readonly #runs = new Map<string, LocalRun>();
   /** Requests are admitted one by one, so that none overlooks another with the same id. */
-  readonly #admissions = new Semaphore({ maxPermits: 1 });
+  readonly #admissions = new Mutex();
   readonly #ends = new Listeners();
   #goesDown = (): boolean => false;
   #ending: Promise<void> | undefined;

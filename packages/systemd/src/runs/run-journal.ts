@@ -1,8 +1,8 @@
+import type { Readable } from 'node:stream';
 import type { RunOutput } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { endOf, endProgram, programRunner } from '../manager/program.ts';
-import type { Program } from '../manager/program.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { startJournalctl } from '../manager/program.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 
 interface Reading {
   readonly unit: string;
@@ -21,17 +21,18 @@ export async function* runJournal(
   const format = ['--output=json', '--output-fields=MESSAGE,UNIT,USER_UNIT', '--all', '--no-tail'];
   let from = `--since=@${(since / 1000).toFixed(3)}`;
   for (const follows of [true, false]) {
-    if (!follows) await runCommand(['journalctl', '--sync'], { env, signal: detached });
+    if (!follows)
+      await runProgram(['journalctl', '--sync'], {
+        env,
+        timeoutMs: commandTimeoutMs,
+        signal: detached,
+      });
     if (detached.aborted) return;
     const args = [match, from, ...format, ...(follows ? ['--follow'] : [])];
-    const child = programRunner(env)('journalctl', args);
-    const exited = endOf(child);
-    const kill = (): void => endProgram(child);
-    child.stderr.resume();
-    detached.addEventListener('abort', kill);
+    const { stdout, ended: exited, kill } = startJournalctl(args, env, detached);
     if (follows) void ended.then(kill);
     try {
-      for await (const entry of entriesOf(child)) {
+      for await (const entry of entriesOf(stdout)) {
         from = `--after-cursor=${String(Reflect.get(entry, '__CURSOR'))}`;
         if ('UNIT' in entry || 'USER_UNIT' in entry || !('MESSAGE' in entry)) continue;
         // journalctl prints a message that is not plain text as a list of bytes.
@@ -40,16 +41,15 @@ export async function* runJournal(
         yield { stream: 'stdout', data: Buffer.concat([data, Buffer.from('\n')]) };
       }
     } finally {
-      detached.removeEventListener('abort', kill);
       kill();
       await exited;
     }
   }
 }
 
-async function* entriesOf(child: Program): AsyncGenerator<object> {
+async function* entriesOf(stdout: Readable): AsyncGenerator<object> {
   let rest = '';
-  for await (const piece of child.stdout.setEncoding('utf8')) {
+  for await (const piece of stdout.setEncoding('utf8')) {
     const lines = (rest + String(piece)).split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) {

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { SystemdUnavailableError } from '@muster/core';
 import type { RunRequest, WindowSize } from '@muster/core';
-import { errorOutputLimit, readText } from '../manager/program.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { readErrorOutput } from '../manager/program.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import type { RunStreams } from './run-streams.ts';
 import type { RunParts } from './run-units.ts';
 
@@ -32,7 +32,7 @@ export async function openTerminal(
   });
   let problem: string | undefined;
   child.on('error', (error) => (problem = error.message));
-  const complaint = readText(child.stderr, errorOutputLimit).catch(() => '');
+  const complaint = readErrorOutput(child.stderr).catch(() => '');
   const isOpen = (): boolean => child.exitCode === null && child.signalCode === null;
   const kill = (): boolean => child.pid !== undefined && child.kill('SIGKILL');
   child.stdout.on('close', kill);
@@ -52,9 +52,8 @@ export async function openTerminal(
   const apply = async (size: WindowSize): Promise<void> => {
     // The path of a closed terminal may already belong to another one.
     if (size !== wanted || !isOpen()) return;
-    await runCommand(['stty', '-F', path, 'rows', `${size.rows}`, 'cols', `${size.columns}`], {
-      env,
-    });
+    const stty = ['stty', '-F', path, 'rows', `${size.rows}`, 'cols', `${size.columns}`];
+    await runProgram(stty, { env, timeoutMs: commandTimeoutMs });
   };
   let applied = apply(first);
   await applied;

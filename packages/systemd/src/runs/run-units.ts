@@ -1,8 +1,9 @@
 import { existsSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { backoffMs, serializeUnitFile, SystemdRefusedError } from '@muster/core';
+import { backoffMs, serializeUnitFile } from '@muster/core';
 import type { UnitFile, UnitRun } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
+import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { MessageBusLink } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls } from '../dbus/manager-calls.ts';
@@ -132,13 +133,10 @@ export class RunUnits {
     const { manager, env, clock, log } = this.#options;
     const bus = new MessageBusLink({
       address: defaultBusAddress(manager, env),
-      matches: [],
       clock,
       log,
-      onSignal: () => undefined,
       onConnected: () =>
         void Promise.allSettled(this.#held.map((name) => calls.call('RefUnit', 's', [name]))),
-      onLost: () => undefined,
     });
     const calls: ManagerCalls = new ManagerCalls(bus);
     this.#link = { bus, calls };
@@ -147,6 +145,5 @@ export class RunUnits {
 }
 
 function unlessUnloaded(error: unknown): void {
-  const isUnloaded = error instanceof SystemdRefusedError && error.dbusName.endsWith('.NoSuchUnit');
-  if (!isUnloaded) throw error;
+  if (!isNoSuchUnit(error)) throw error;
 }

@@ -1,0 +1,6 @@
+import { MusterError } from '@muster/core';
+
+/** A podman command has failed, for example because it refuses a file or cannot pull an image. */
+export class PodmanError extends MusterError {
+  readonly code = 'podman';
+}
