@@ -1,34 +1,48 @@
-import { isHeld, ReconcileLoop } from '@muster/core';
-import type { AgentSnapshot, JobEnd } from '@muster/core';
+import { isHeld, isServing, ReconcileLoop } from '@muster/core';
+import type {
+  AgentRegistry,
+  AgentSnapshot,
+  CheckpointStore,
+  Clock,
+  JobEnd,
+  LoadedUnit,
+  Log,
+  Prober,
+  Systemd,
+} from '@muster/core';
 import { Applier } from './act/applier.ts';
 import { AutoPorts } from './act/auto-ports.ts';
+import type { AutoPortOptions } from './act/auto-ports.ts';
 import { Checkpoints } from './act/checkpoints.ts';
 import { FileComparison } from './act/file-comparison.ts';
 import { FirstStarts } from './act/first-starts.ts';
-import type { Known } from './act/first-starts.ts';
 import { JobEnds } from './act/job-ends.ts';
 import { Leaving } from './act/leaving.ts';
-import type { AgentOptions } from './agent-options.ts';
-import { UnitHealth } from './checks/unit-health.ts';
-import { Healing } from './decide/healing.ts';
-import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
-import { isUp } from './decide/is-up.ts';
-import { planUnit } from './decide/plan.ts';
-import type { UnitInput, UnitTask } from './decide/unit-task.ts';
-import { isStartRequested } from './decide/requested-start.ts';
-import type { PassEvents } from './report/observed-states.ts';
-import { Publisher } from './report/publisher.ts';
-import { planOffline } from './outages/offline-start.ts';
-import type { AssignmentReader } from './outages/offline-start.ts';
+import type { LeavingOptions } from './act/leaving.ts';
+import type { AgentObserver } from './act/observer.ts';
 import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
+import { ReadAhead } from './act/read-ahead.ts';
+import { recheckStarts } from './act/recheck-starts.ts';
+import { TaskPlanner } from './act/task-planner.ts';
+import { UnitHealth } from './checks/unit-health.ts';
+import { Healing } from './decide/healing.ts';
+import { isUp } from './decide/is-up.ts';
+import { planUnit } from './decide/plan.ts';
+import { isStartRequested } from './decide/requested-start.ts';
+import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
+import type { KeptFiles } from './outages/kept-files.ts';
+import { planOffline } from './outages/offline-start.ts';
+import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
+import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
 import { probingWithFiles } from './prepare/placed-unit.ts';
 import { Preparations } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { providersOf } from './prepare/providers.ts';
-import { ReadAhead } from './act/read-ahead.ts';
-import { recheckStarts } from './act/recheck-starts.ts';
-import { TaskPlanner } from './act/task-planner.ts';
+import type { ProviderOptions } from './prepare/providers.ts';
+import { ObservedStates } from './report/observed-states.ts';
+import type { PassEvents } from './report/observed-states.ts';
+import { Publisher } from './report/publisher.ts';
 
 /** How many units one pass changes. The states are published before the next pass changes more. */
 const tasksPerPass = 100;
@@ -36,6 +50,22 @@ const tasksPerPass = 100;
 const filesEveryMs = 30_000;
 
 const maxRestMs = 50;
+
+export interface AgentOptions extends AutoPortOptions, ProviderOptions, LeavingOptions {
+  readonly registry: AgentRegistry;
+  readonly systemd: Systemd;
+  readonly prober: Prober;
+  readonly checkpoints: CheckpointStore;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bootId: string;
+  readonly pollMs: number;
+  /** Starts units if the machine boots while etcd cannot be reached. Absent: they wait for etcd. */
+  readonly offlineStart?: OfflineStart;
+  /** Absent: units are kept after a restore, but their files are not saved. */
+  readonly keptFiles?: KeptFiles;
+  readonly observer?: AgentObserver;
+}
 
 /**
  * The assignments that a pass carries out: those in etcd, or the cached ones of an offline start.
@@ -45,6 +75,31 @@ interface AssignmentSource {
   readonly plan: typeof planUnit;
   /** Returns whether the assignments are still valid. */
   readonly isHeld: () => boolean;
+}
+
+/** What a pass has read before it lists the units. */
+interface Pass {
+  readonly source: AssignmentSource;
+  readonly signal: AbortSignal;
+  readonly snapshot: AgentSnapshot;
+  readonly checkpoints: Checkpoints;
+  readonly endedBefore: readonly JobEnd[];
+  readonly texts: UnitFileReader;
+}
+
+interface Observation extends Pick<PassEvents, 'isBusy' | 'texts'> {
+  readonly passInputs: PassInputs;
+  readonly loaded: ReadonlyMap<string, LoadedUnit>;
+  readonly ended: readonly JobEnd[];
+  readonly inputs: readonly UnitInput[];
+}
+
+/** The tasks of a pass and their basis, which can be newer than the observation. */
+interface Plan {
+  readonly snapshot: AgentSnapshot;
+  readonly inputs: readonly UnitInput[];
+  readonly facts: MachineFacts;
+  readonly tasks: readonly UnitTask[];
 }
 
 /**
@@ -65,6 +120,7 @@ export class Agent {
   readonly #providers: readonly Provider[];
   readonly #preparations: Preparations;
   readonly #ports: AutoPorts;
+  readonly #states: ObservedStates;
   readonly #publisher: Publisher;
   readonly #health: UnitHealth;
   readonly #fence: SelfFencing;
@@ -125,7 +181,8 @@ export class Agent {
     const prober = this.#ports.resolving(options.prober);
     this.#health = new UnitHealth(probingWithFiles({ ...options, prober }), unsettle);
     this.leaving = new Leaving(options, this.#health, unsettle);
-    this.#publisher = new Publisher(options, this.#health);
+    this.#states = new ObservedStates(options, this.#health);
+    this.#publisher = new Publisher(options, this.#states, this.#health);
     this.#healing = new Healing(log);
     this.#comparison = new FileComparison(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
@@ -177,7 +234,9 @@ export class Agent {
 
   /** Returns the units that were up in the last pass. */
   unitsUp(): readonly string[] {
-    return this.#publisher.unitsUp();
+    return this.#states.unitsWhere(
+      ({ activeState }) => !['inactive', 'failed'].includes(activeState),
+    );
   }
 
   /** Changes `AgentOptions.pollMs`. */
@@ -187,27 +246,41 @@ export class Agent {
 
   /** Counts this machine's units by active state, as of the last pass. */
   activeStates(): ReadonlyMap<string, number> {
-    return this.#publisher.activeStates();
+    return this.#states.countByActiveState();
   }
 
   /** Returns the units of the last pass, also those that are kept or being removed. */
   unitNames(): readonly string[] {
-    return this.#publisher.unitNames();
+    return [...this.#states.states.keys()];
   }
 
   /** Returns the units that were flapping in the last pass. */
   flapping(): readonly string[] {
-    return this.#publisher.flapping();
+    return this.#states.flapping();
   }
 
   unhealthy(): number {
-    return this.#publisher.unhealthy();
+    return this.#states.unitsWhere(({ check }) => check?.status === 'failing').length;
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const { registry, systemd, bootId, keptFiles, unitHost } = this.#options;
     const source = await this.#findSource();
     if (source === null) return;
+    const pass = await this.#begin(source, signal);
+    const starts = await this.#planFirstStarts(pass);
+    if (starts.length > 0 && !signal.aborted) return this.#act(starts, pass);
+    const observation = await this.#observe(pass);
+    if (observation === null) return;
+    const isAllReported = await this.#report(pass, observation);
+    const plan = await this.#plan(pass, observation);
+    if (plan === null) return;
+    await this.#act(await this.#selectReady(pass, plan), pass);
+    this.#finish(pass, observation, plan, isAllReported);
+  }
+
+  /** Reads the assignments and the checkpoints, and starts to prefetch new unit files. */
+  async #begin(source: AssignmentSource, signal: AbortSignal): Promise<Pass> {
+    const { keptFiles, unitHost } = this.#options;
     const snapshot = source.reader.snapshot();
     this.#checkpoints ??= await this.#loadCheckpoints();
     const checkpoints = this.#checkpoints;
@@ -220,17 +293,40 @@ export class Agent {
       this.#settled?.snapshot === snapshot
         ? source.reader
         : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
+    return { source, signal, snapshot, checkpoints, endedBefore, texts };
+  }
+
+  /** The fast path: reports the units that it started in the last pass, and plans new starts. */
+  async #planFirstStarts(pass: Pass): Promise<readonly UnitTask[]> {
+    const { source, snapshot, checkpoints, endedBefore: ended, texts } = pass;
     const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
-    await this.#reportFirstStarts(snapshot, endedBefore, known);
-    const hasNews = endedBefore.length > 0 || this.#hasSystemdChanged;
+    const finished = this.#firstStarts.takeFinished(snapshot, ended);
+    if (finished.length > 0) {
+      await this.#jobs.record(ended, checkpoints);
+      const inputs = await this.#firstStarts.read(finished, known);
+      this.#healing.observeEnds(ended, byName(inputs.flatMap(({ loaded }) => loaded ?? [])));
+      const events = this.#events(snapshot, ended, checkpoints);
+      await this.#publisher.publish(inputs, { ...events, isPartial: true });
+    }
+    const hasNews = ended.length > 0 || this.#hasSystemdChanged;
     const starts = hasNews ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
     this.#isForRequest = starts.length > 0;
-    if (starts.length > 0 && !signal.aborted) return this.#act(starts, source, checkpoints);
+    return starts;
+  }
+
+  /** Reads the state of all units. Returns null if nothing has changed since an idle pass. */
+  async #observe({
+    source,
+    snapshot,
+    checkpoints,
+    endedBefore,
+  }: Pass): Promise<Observation | null> {
+    const { registry, systemd, keptFiles } = this.#options;
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
     if (endedBefore.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs))
-      return;
+      return null;
     this.#settled = null;
     this.#hasNews = false;
     this.#firstStarts.cancel();
@@ -245,21 +341,38 @@ export class Agent {
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);
-    const readable = source.isHeld() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
-    if (readable !== null) await this.#comparison.read(inputs, readable);
-    const isBusy = this.#inputs.hasNewAssignments;
-    const wasDownloading = this.#preparations.downloads().size > 0;
-    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts: readable };
+    const texts = source.isHeld() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
+    if (texts !== null) await this.#comparison.read(inputs, texts);
+    return { passInputs, loaded, ended, inputs, texts, isBusy: this.#inputs.hasNewAssignments };
+  }
+
+  /** Publishes the states of the units. Returns false if a later pass has more to publish. */
+  async #report(
+    { snapshot, checkpoints }: Pass,
+    { inputs, ended, isBusy, texts }: Observation,
+  ): Promise<boolean> {
+    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts };
     const isAllPublished = await this.#publisher.publish(inputs, events);
     this.#jobs.remove(ended);
     this.#healed = new Set();
+    // A download that was reported may have ended since.
+    return isAllPublished && events.downloads.size === 0;
+  }
+
+  /** Decides the next task of each unit. Returns null after an abort, or an accepted restore. */
+  async #plan(pass: Pass, { inputs, loaded }: Observation): Promise<Plan | null> {
+    const { registry, systemd, bootId } = this.#options;
+    const { source, snapshot, checkpoints } = pass;
     const isStopping = await this.#isStopping(inputs);
-    if (signal.aborted) return;
+    if (pass.signal.aborted) return null;
     const fenced = await systemd.fenced();
-    // Publishing can take seconds. The tasks have to follow from the present assignments.
+    // Publishing can take seconds, so the tasks have to be based on the current assignments.
     const latest = source.reader.snapshot();
     const { acceptedAt, isOnHold } = latest;
-    if (acceptedAt !== snapshot.acceptedAt) return this.#loop.kick();
+    if (acceptedAt !== snapshot.acceptedAt) {
+      this.#loop.kick();
+      return null;
+    }
     const facts = { isStopping, isHeld: this.#isHeld(), fenced: new Set(fenced.keys()) };
     if (facts.isHeld && fenced.size > 0) {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
@@ -269,55 +382,70 @@ export class Agent {
       latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files),
       systemd,
     );
-    if (source.reader === registry)
-      for (const { keeper } of this.#providers) keeper?.setUnits(present, acceptedAt);
-    else
-      for (const { keeper } of this.#providers) keeper?.setOfflineUnits?.(present, source.reader);
+    for (const { keeper } of this.#providers) {
+      if (source.reader === registry) keeper?.setUnits(present, acceptedAt);
+      else keeper?.setOfflineUnits?.(present, source.reader);
+    }
     const mustStayUp = this.#healing.rule(present);
     const all = { ...facts, bootId, mustStayUp, acceptedAt, isOnHold };
     const tasks = this.#planner.tasks(present, all, source.plan);
-    const prepared = await this.#preparations.sort(tasks, present, texts);
-    const serving = this.#publisher.serving();
-    const pass = { inputs: present, serving, checkpoints, texts, health: this.#health };
-    const clear = await this.#ports.holdBackClashes(prepared, pass);
-    const sorted = await this.#ports.sort(await this.leaving.sort(clear, pass), pass);
+    return { snapshot: latest, inputs: present, facts: all, tasks };
+  }
+
+  /** Returns the tasks that need not wait for a download, a credential, a port or clients. */
+  async #selectReady(
+    { checkpoints, texts }: Pass,
+    { tasks, inputs }: Plan,
+  ): Promise<readonly UnitTask[]> {
+    const prepared = await this.#preparations.sort(tasks, inputs, texts);
+    const serving = new Set(this.#states.unitsWhere(isServing));
+    const context = { inputs, serving, checkpoints, texts, health: this.#health };
+    const clear = await this.#ports.holdBackClashes(prepared, context);
+    const sorted = await this.#ports.sort(await this.leaving.sort(clear, context), context);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
-    await this.#act(sorted.ready, source, checkpoints);
+    return sorted.ready;
+  }
+
+  async #act(all: readonly UnitTask[], { source, checkpoints }: Pass): Promise<void> {
+    const tasks = all.slice(0, tasksPerPass);
+    if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
+    this.#health.beforeTasks(tasks);
+    const outcome = await this.#applier.apply(tasks, {
+      checkpoints,
+      files: this.#files,
+      awaited: this.#jobs.awaited,
+      marksAtRequest: this.#jobs.marksAtRequest,
+      isHeld: source.isHeld,
+      beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
+    });
+    this.#healed = new Set(outcome.healed);
+    const more = all.length > tasks.length || outcome.doneWithoutJob > 0;
+    if (more) this.#loop.kick();
+    if (outcome.failed > 0) this.#filesReadAt = -Infinity;
+  }
+
+  /** Records whether the pass has left nothing to do, which lets later passes take shortcuts. */
+  #finish(pass: Pass, observation: Observation, plan: Plan, isAllReported: boolean): void {
+    const { passInputs, ended, isBusy } = observation;
     this.#isForRequest = (isBusy || ended.length > 0) && this.#jobs.awaited.size <= 1;
     const isIdle =
-      isAllPublished &&
-      tasks.length === 0 &&
-      !wasDownloading &&
+      isAllReported &&
+      plan.tasks.length === 0 &&
       this.leaving.isIdle() &&
-      present.every((input) => this.#comparison.compare(input) !== null) &&
+      plan.inputs.every((input) => this.#comparison.compare(input) !== null) &&
       this.#jobs.awaited.size === 0 &&
-      checkpoints.unwritten.size === 0 &&
+      pass.checkpoints.unwritten.size === 0 &&
       !this.#applier.hasDelays();
     if (!isIdle) return;
     if (!isBusy && !this.#hasNews) this.#settled = passInputs;
-    if (facts.isHeld && fenced.size === 0 && this.#preparations.isIdle())
-      this.#firstStarts.allow(latest);
+    if (plan.facts.isHeld && plan.facts.fenced.size === 0 && this.#preparations.isIdle())
+      this.#firstStarts.allow(plan.snapshot);
   }
 
   async #loadCheckpoints(): Promise<Checkpoints> {
     const checkpoints = await Checkpoints.load(this.#options.checkpoints, this.#options.log);
     await this.#ports.resume(checkpoints);
     return checkpoints;
-  }
-
-  /** Publishes the states of units from the fast path, before the pass reads all other units. */
-  async #reportFirstStarts(
-    snapshot: AgentSnapshot,
-    ended: readonly JobEnd[],
-    known: Known,
-  ): Promise<void> {
-    const finished = this.#firstStarts.takeFinished(snapshot, ended);
-    if (finished.length === 0) return;
-    await this.#jobs.record(ended, known.checkpoints);
-    const inputs = await this.#firstStarts.read(finished, known);
-    this.#healing.observeEnds(ended, byName(inputs.flatMap(({ loaded }) => loaded ?? [])));
-    const events = this.#events(snapshot, ended, known.checkpoints);
-    await this.#publisher.publish(inputs, { ...events, isPartial: true });
   }
 
   #events(snapshot: AgentSnapshot, ended: readonly JobEnd[], checkpoints: Checkpoints): PassEvents {
@@ -354,28 +482,6 @@ export class Agent {
   #isHeld(): boolean {
     const { registry, clock } = this.#options;
     return isHeld(registry.lease(), clock.monotonic());
-  }
-
-  async #act(
-    all: readonly UnitTask[],
-    { isHeld }: AssignmentSource,
-    checkpoints: Checkpoints,
-  ): Promise<void> {
-    const tasks = all.slice(0, tasksPerPass);
-    if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
-    this.#health.beforeTasks(tasks);
-    const outcome = await this.#applier.apply(tasks, {
-      checkpoints,
-      files: this.#files,
-      awaited: this.#jobs.awaited,
-      marksAtRequest: this.#jobs.marksAtRequest,
-      isHeld,
-      beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
-    });
-    this.#healed = new Set(outcome.healed);
-    const more = all.length > tasks.length || outcome.doneWithoutJob > 0;
-    if (more) this.#loop.kick();
-    if (outcome.failed > 0) this.#filesReadAt = -Infinity;
   }
 
   #areFilesDue(): boolean {

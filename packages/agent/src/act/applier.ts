@@ -1,3 +1,4 @@
+import type { Clock, Log, Systemd } from '@muster/core';
 import {
   backoffMs,
   HostUnitError,
@@ -6,15 +7,13 @@ import {
   StoreUnavailableError,
   SystemdUnavailableError,
 } from '@muster/core';
-import type { Clock, Log, Systemd } from '@muster/core';
-import type { Checkpoints } from './checkpoints.ts';
-import { logTasks } from './log-tasks.ts';
-import type { AgentObserver } from './observer.ts';
 import { checkpointBefore } from '../decide/checkpoint-before.ts';
-import type { JobType, UnitTask } from '../decide/unit-task.ts';
+import type { SortedTasks } from '../decide/hold-back.ts';
 import { problemOf } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
-import type { SortedTasks } from '../decide/hold-back.ts';
+import type { JobType, UnitTask } from '../decide/unit-task.ts';
+import type { Checkpoints } from './checkpoints.ts';
+import type { AgentObserver } from './observer.ts';
 
 export interface ApplierOptions {
   readonly systemd: Systemd;
@@ -180,7 +179,7 @@ export class Applier {
       );
     await each((task) => this.#write(task, state));
     await each((task) => this.#remove(task, state));
-    await this.#reload(tasks, { state, failed, attempt });
+    await this.#reload(tasks, state, failed, attempt);
     await each((task) => this.#mark(task));
     const isIncomplete = new Set(failed);
     const ending = tasks.filter(
@@ -252,15 +251,9 @@ export class Applier {
    */
   async #reload(
     tasks: readonly UnitTask[],
-    {
-      state,
-      failed,
-      attempt,
-    }: {
-      state: AgentState;
-      failed: ReadonlySet<string>;
-      attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>;
-    },
+    state: AgentState,
+    failed: ReadonlySet<string>,
+    attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>,
   ): Promise<void> {
     const { systemd } = this.#options;
     const concerned = tasks.filter((task) => task.reload && state.files.has(task.unit));
@@ -390,4 +383,23 @@ export class Applier {
 function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: AgentState): void {
   if (isHealing || hasBegun === true || isHeld()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
+}
+
+/** More tasks of one kind share a line, which spares musterd and journald much work in a launch. */
+const maxLines = 20;
+
+/** Logs the tasks that were carried out. */
+export function logTasks(log: Pick<Log, 'info'>, tasks: readonly UnitTask[]): void {
+  const kinds = new Map<string, { details: object; units: string[] }>();
+  for (const { unit, job, reason, write, remove } of tasks) {
+    const details = { job, reason, wrote: write !== null, removed: remove };
+    const key = `${job} ${reason} ${details.wrote} ${remove}`;
+    const kind = kinds.get(key) ?? { details, units: [] };
+    kind.units.push(unit);
+    kinds.set(key, kind);
+  }
+  for (const { details, units } of kinds.values()) {
+    if (units.length > maxLines) log.info({ units, ...details }, 'carried out a task for units');
+    else for (const unit of units) log.info({ unit, ...details }, 'carried out a task for a unit');
+  }
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { factsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
-import type { AgentRegistry, Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
+import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPort, autoPorts } from '@muster/core/routes';
@@ -16,7 +16,7 @@ import {
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
 import { isUp } from '../decide/is-up.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Checkpoints } from './checkpoints.ts';
 
 export interface AutoPortOptions {
@@ -30,7 +30,7 @@ export interface AutoPortOptions {
 interface Pass {
   readonly inputs: readonly UnitInput[];
   readonly checkpoints: Checkpoints;
-  readonly texts: Pick<AgentRegistry, 'unitFiles'>;
+  readonly texts: UnitFileReader;
   /** Knows the file with which a service runs. */
   readonly health: { textOf(input: UnitInput): string | null };
 }

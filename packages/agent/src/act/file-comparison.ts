@@ -1,6 +1,6 @@
 import { parseIfValid, runtimeHash } from '@muster/core';
-import type { AgentRegistry, Log } from '@muster/core';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { Log } from '@muster/core';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /**
  * Finds out which changed unit files need no restart. Both versions are read from etcd by their
@@ -16,10 +16,7 @@ export class FileComparison {
   }
 
   /** Reads the files that `compare` needs. If that fails, the next call tries again. */
-  async read(
-    inputs: readonly UnitInput[],
-    source: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<void> {
+  async read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {
     const wanted = new Set(inputs.flatMap(versionsOf));
     for (const hash of this.#known.keys()) if (!wanted.has(hash)) this.#known.delete(hash);
     const missing = [...wanted].filter((hash) => !this.#known.has(hash));

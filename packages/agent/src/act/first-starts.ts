@@ -1,10 +1,9 @@
-import { factsOf } from '@muster/core';
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
-import { addedAssignments } from '../decide/added-assignments.ts';
+import { factsOf } from '@muster/core';
 import { namedInRange } from '../decide/choose-port.ts';
 import { planUnit } from '../decide/plan.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import { readContent } from '../decide/unit-options.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Provider } from '../prepare/provider.ts';
 import type { AgentState } from './applier.ts';
 import { byName } from './pass-inputs.ts';
@@ -51,7 +50,7 @@ export class FirstStarts {
   /** Returns the starts of all new units, or none. After them, the next pass is a complete one. */
   async tasks(
     snapshot: AgentSnapshot,
-    reader: Pick<AgentRegistry, 'unitFiles'>,
+    reader: UnitFileReader,
     known: Known,
   ): Promise<readonly UnitTask[]> {
     const { registry, systemd, bootId } = this.#options;
@@ -120,4 +119,18 @@ function needsCompletePass(text: string, providers: readonly Provider[]): boolea
   // `Healing` has to see such a unit in one list with those that it is bound to.
   const { restartsAlways, boundTo } = readContent(text);
   return restartsAlways && boundTo.length > 0;
+}
+
+/** Returns the assignments that only `now` has. It returns none if any other has changed or gone. */
+export function addedAssignments(before: AgentSnapshot, now: AgentSnapshot): Assignment[] {
+  const hasMore = now.assignments.length > before.assignments.length;
+  if (!hasMore || before.unreadable.length + now.unreadable.length > 0) return [];
+  // Both lists are sorted, and an unchanged assignment is the same object.
+  let kept = 0;
+  const added = now.assignments.filter((assignment) => {
+    if (assignment !== before.assignments[kept]) return true;
+    kept += 1;
+    return false;
+  });
+  return kept === before.assignments.length ? added : [];
 }

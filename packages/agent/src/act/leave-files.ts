@@ -1,10 +1,10 @@
 import { expandSpecifiers, factsOf, reachablePorts } from '@muster/core';
-import type { AgentRegistry, Log } from '@muster/core';
+import type { Log } from '@muster/core';
 import { autoPort } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { Bond, Drain } from '../decide/leave.ts';
 import { readContent } from '../decide/unit-options.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** A copy whose file cannot be read now is taken to have this `DrainSec=`. */
 const unreadDrainMs = 10_000;
@@ -36,10 +36,7 @@ export class LeaveFiles {
   }
 
   /** Reads the files of these units that are not known yet. Never rejects. */
-  async read(
-    inputs: readonly UnitInput[],
-    reader: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<void> {
+  async read(inputs: readonly UnitInput[], reader: UnitFileReader): Promise<void> {
     const missing = [...new Set(inputs.flatMap(hashesOf))].filter((hash) => !this.#texts.has(hash));
     if (missing.length === 0) return;
     try {

@@ -3,7 +3,7 @@ import type { AgentRegistry } from '@muster/core';
 import type { SortedTasks } from '../decide/hold-back.ts';
 import { endsUnit, nameUnusedAt, planLeave, unknownStanding } from '../decide/leave.ts';
 import type { DrainingCopy, LeavePlan } from '../decide/leave.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Checkpoints } from './checkpoints.ts';
 import { LeaveFiles, mayBeRouted, mayHaveDrain } from './leave-files.ts';
 import type { RoutedDrain } from './leave-files.ts';
@@ -27,7 +27,7 @@ interface Pass {
   readonly serving: ReadonlySet<string>;
   readonly checkpoints: Checkpoints;
   /** After a boot without etcd, this is the copy on disk. */
-  readonly texts: Pick<AgentRegistry, 'unitFiles'>;
+  readonly texts: UnitFileReader;
 }
 
 /** The machine goes down after this time if the agent completes no pass, as when systemd hangs. */

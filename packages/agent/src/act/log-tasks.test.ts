@@ -1,5 +1,5 @@
 import type { UnitTask } from '../decide/unit-task.ts';
-import { logTasks } from './log-tasks.ts';
+import { logTasks } from './applier.ts';
 
 const task = (unit: string, job: UnitTask['job']): UnitTask => ({
   unit,

@@ -1,6 +1,5 @@
-import type { AgentRegistry, Assignment, Revision } from '@muster/core';
-
-type Texts = Pick<AgentRegistry, 'unitFiles'>;
+import type { Assignment, Revision } from '@muster/core';
+import type { UnitFileReader } from '../decide/unit-task.ts';
 
 /** With more files, one round trip does not matter. */
 const maxFiles = 20;
@@ -16,8 +15,8 @@ export class ReadAhead {
   begin(
     assignments: readonly Assignment[],
     files: ReadonlyMap<string, string>,
-    reader: Texts,
-  ): Texts {
+    reader: UnitFileReader,
+  ): UnitFileReader {
     const hashes = new Set<string>();
     const since = this.#newest;
     for (const { unit, hash, modRevision } of assignments) {

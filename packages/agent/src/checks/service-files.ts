@@ -1,7 +1,7 @@
 import { factsOf, lastOption, parseIfValid, quadletTypeIn } from '@muster/core';
-import type { AgentRegistry, Check, Log, ProbeRequest } from '@muster/core';
+import type { Check, Log, ProbeRequest } from '@muster/core';
 import { checkMarkedText, readMark } from '@muster/core/confinement';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** A check, with the text of the file that has it. */
 export interface Checked extends Pick<ProbeRequest, 'route'> {
@@ -49,10 +49,7 @@ export class ServiceFiles {
   }
 
   /** Reads the files that are missing. If that fails, the next call tries again. */
-  async read(
-    inputs: readonly UnitInput[],
-    source: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<void> {
+  async read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {
     const missing = inputs.filter((input) => this.isMissing(input));
     if (missing.length === 0) return;
     try {

@@ -1,17 +1,9 @@
 import { factsOf, isActive } from '@muster/core';
-import type {
-  AgentRegistry,
-  CheckTally,
-  Crash,
-  RunNote,
-  StateReport,
-  Systemd,
-  UnitRun,
-} from '@muster/core';
+import type { CheckTally, Crash, RunNote, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { Checkpoints } from '../act/checkpoints.ts';
-import { readContent } from '../decide/unit-options.ts';
 import type { Problem } from '../decide/states.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import { readContent } from '../decide/unit-options.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { FileOptions } from '../prepare/placed-unit.ts';
 import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
 import type { Count } from './counting.ts';
@@ -38,7 +30,7 @@ export interface HealthEvents {
   readonly awaited: Pick<ReadonlySet<string>, 'has'>;
   readonly checkpoints: Pick<Checkpoints, 'noteOf' | 'note'>;
   /** null: unit files cannot be read now. */
-  readonly texts: Pick<AgentRegistry, 'unitFiles'> | null;
+  readonly texts: UnitFileReader | null;
 }
 
 /** A published crash gives way to a shorter one after this time, in which any leader has seen it. */
@@ -219,7 +211,7 @@ export class UnitHealth {
     let probed = this.#probed.get(unit);
     if (probed?.invocationId !== invocationId || probed.checked.key !== key) {
       const noted = note.check?.invocationId === invocationId ? note.check : null;
-      const count = firstCount(checked, { noted, wasSeen, now: this.#options.clock.monotonic() });
+      const count = firstCount(checked, noted, wasSeen, this.#options.clock.monotonic());
       probed = { unit, invocationId, checked, count };
       this.#probed.set(unit, probed);
     }
@@ -233,11 +225,9 @@ export class UnitHealth {
 /** @param noted - what an earlier check, or an earlier musterd, has found out about this run */
 function firstCount(
   { key }: Checked,
-  {
-    noted,
-    wasSeen,
-    now,
-  }: { noted: (CheckTally & { key: string }) | null; wasSeen: boolean; now: number },
+  noted: (CheckTally & { key: string }) | null,
+  wasSeen: boolean,
+  now: number,
 ): Count {
   if (noted?.key === key) return resumed(noted);
   if (key === advisoryKey) return trusted(now);

@@ -4,6 +4,7 @@ import {
   ReconcileLoop,
   restartRevisionFor,
   StoreUnavailableError,
+  untilAborted,
 } from '@muster/core';
 import type {
   AgentRegistry,
@@ -70,8 +71,7 @@ export class CredentialKeeper {
   async run(signal: AbortSignal): Promise<void> {
     const unsubscribe = this.onChange(() => this.#loop.kick());
     const forgetRuns = this.#options.runs?.onEnd(() => this.#loop.kick());
-    const aborted = new Promise((end) => signal.addEventListener('abort', end, { once: true }));
-    await Promise.race([this.#loop.run(signal), aborted]);
+    await Promise.race([this.#loop.run(signal), untilAborted(signal)]);
     unsubscribe();
     forgetRuns?.();
   }

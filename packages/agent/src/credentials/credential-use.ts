@@ -1,6 +1,6 @@
 import { mayNameCredentials, namedCredentials, parseUnitFile } from '@muster/core';
-import type { AgentRegistry, NamedCredential } from '@muster/core';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { NamedCredential } from '@muster/core';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 export type CredentialNeeds = readonly NamedCredential[];
 
@@ -19,7 +19,7 @@ export class CredentialUse {
    */
   async read(
     inputs: readonly UnitInput[],
-    reader: Pick<AgentRegistry, 'unitFiles'>,
+    reader: UnitFileReader,
   ): Promise<{ assigned: CredentialNeeds; used: ReadonlySet<string> | null }> {
     const files = inputs.flatMap(({ unit, assignment, checkpoint, kept }) =>
       [kept === undefined ? assignment?.hash : '', checkpoint?.hash, checkpoint?.runsWith].flatMap(

@@ -1,4 +1,4 @@
-import { messageOf, StoreUnavailableError } from '@muster/core';
+import { messageOf, Mutex, StoreUnavailableError } from '@muster/core';
 import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
 import type { CredentialFiles } from './credential-files.ts';
 
@@ -35,7 +35,7 @@ export class HeldValues {
   readonly #options: HeldValuesOptions;
   /** null: the files have not been listed yet. */
   #revisions: Map<string, Revision> | null = null;
-  #lastStep: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
   readonly #fetches = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, { since: number; latest: number }>();
   readonly #unkept = new Set<string>();
@@ -119,11 +119,9 @@ export class HeldValues {
   }
 
   #inTurn<T>(step: (revisions: Map<string, Revision>) => Promise<T>): Promise<T> {
-    const result = this.#lastStep.then(async () => {
+    return this.#mutex.run(async () => {
       this.#revisions ??= new Map(await this.#options.files.list());
       return step(this.#revisions);
     });
-    this.#lastStep = result.catch(() => undefined);
-    return result;
   }
 }

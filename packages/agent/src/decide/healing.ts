@@ -1,9 +1,9 @@
 import { expandSpecifiers } from '@muster/core';
-import type { AgentRegistry, JobEnd, LoadedUnit, Log } from '@muster/core';
+import type { JobEnd, LoadedUnit, Log } from '@muster/core';
 import { isEnding, isUp } from './is-up.ts';
-import type { UnitInput } from './unit-task.ts';
 import { readContent } from './unit-options.ts';
 import type { Content } from './unit-options.ts';
+import type { UnitFileReader, UnitInput } from './unit-task.ts';
 
 /** Results of a start job that say nothing about the unit itself. The agent starts it again. */
 const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'canceled']);
@@ -66,7 +66,7 @@ export class Healing {
    * Reads the unit files of launched units that are down. If that fails, these units stay down for
    * now.
    */
-  async read(inputs: readonly UnitInput[], texts: Pick<AgentRegistry, 'unitFiles'>): Promise<void> {
+  async read(inputs: readonly UnitInput[], texts: UnitFileReader): Promise<void> {
     const assigned = new Set<string>();
     const wanted = new Set<string>();
     for (const { assignment, checkpoint, loaded } of inputs) {

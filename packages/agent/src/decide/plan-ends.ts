@@ -37,30 +37,15 @@ export function planReleased(
 
 /** Stops a unit that is not assigned to this machine, and then removes its files. */
 export function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
-  const base = {
-    unit,
-    write: null,
-    reload: false,
-    resetsFailed: false,
-    epoch: null,
-    checkpoint: null,
-    isHealing: false,
-    revision: 0,
-  };
+  const base = recordOnly(unit, { modRevision: 0 }, 'not assigned here');
   if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
     // When the unit has ended, the agent plans again.
     if (loaded !== null && isEnding(loaded)) return null;
     // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
     const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };
-    return {
-      ...base,
-      reason: 'not assigned here',
-      job: 'stop',
-      remove: false,
-      checkpoint: stopping,
-    };
+    return { ...base, job: 'stop', checkpoint: stopping };
   }
   if (loaded?.job != null) return null;
   if (fileHash === null && checkpoint === null) return null;
-  return { ...base, reason: 'not assigned here', job: null, remove: true };
+  return { ...base, remove: true };
 }

@@ -1,13 +1,11 @@
 import { getsNoFile, isTrigger, waitsForRestart } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isEnding, isUp } from './is-up.ts';
 import { epochOf, planAdoption } from './kept.ts';
+import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { awaitsLeader, jobForRun, nextMark } from './once.ts';
-import { pendingRestart } from './pending-restart.ts';
 import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
 import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
-import { isSameCheckpoint } from './same-checkpoint.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
@@ -54,7 +52,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const isBound = assignment.onPartition === 'stop';
   const mayStart = !facts.isStopping && (facts.isHeld || !isBound);
   if (startsUnit(requested.job) && !mayStart) return null;
-  const checkpoint = checkpointAfter({ input, assignment, facts, job: requested.job });
+  const checkpoint = checkpointAfter(input, assignment, facts, requested.job);
   const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
   if (!needsWrite && requested.job === null && isRecorded) return null;
   return {
@@ -249,42 +247,23 @@ function planLeaving(
   facts: MachineFacts,
 ): UnitTask | null {
   const { loaded } = input;
-  const endsAlready = loaded !== null && isEnding(loaded);
-  const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
-  const job = !endsAlready && (isUp(loaded) || isStarting) ? 'stop' : null;
-  const checkpoint = checkpointAfter({ input, assignment, facts, job });
   // When the unit has ended, the agent plans again.
-  if (
-    job === null &&
-    (endsAlready || (input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint)))
-  )
-    return null;
-  return {
-    unit: input.unit,
-    reason: `it has to leave this machine: ${assignment.reason}`,
-    write: null,
-    reload: false,
-    resetsFailed: false,
-    job,
-    epoch: null,
-    remove: false,
-    checkpoint,
-    isHealing: false,
-    revision: assignment.modRevision,
-  };
+  if (loaded !== null && isEnding(loaded)) return null;
+  const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
+  const job = isUp(loaded) || isStarting ? 'stop' : null;
+  const checkpoint = checkpointAfter(input, assignment, facts, job);
+  const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
+  if (job === null && isRecorded) return null;
+  const reason = `it has to leave this machine: ${assignment.reason}`;
+  return { ...recordOnly(input.unit, assignment, reason), job, checkpoint };
 }
 
-function checkpointAfter({
-  input,
-  assignment,
-  facts,
-  job,
-}: {
-  input: UnitInput;
-  assignment: Assignment;
-  facts: MachineFacts;
-  job: JobType | null;
-}): UnitCheckpoint {
+function checkpointAfter(
+  input: UnitInput,
+  assignment: Assignment,
+  facts: MachineFacts,
+  job: JobType | null,
+): UnitCheckpoint {
   const { checkpoint, loaded } = input;
   const runsOn = assignment.desiredState === 'loaded' && job === null && isUp(loaded);
   const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
@@ -312,4 +291,41 @@ function checkpointAfter({
     ...(assignment.run == null ? {} : { run: assignment.run.id }),
     ...credentialRevisions(assignment.credentialRevision, provided?.providedRevision),
   };
+}
+
+/** Whether saving one of them in place of the other would change nothing for the next plan. */
+function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean {
+  return (
+    a.answers === b.answers &&
+    a.incarnation === b.incarnation &&
+    a.stay === b.stay &&
+    a.run === b.run &&
+    a.hash === b.hash &&
+    a.runsWith === b.runsWith &&
+    a.desiredState === b.desiredState &&
+    a.restarts === b.restarts &&
+    (a.starts ?? 0) === (b.starts ?? 0) &&
+    a.credentialRevision === b.credentialRevision &&
+    a.restartOf === b.restartOf &&
+    a.pending === b.pending &&
+    a.wasStarted === b.wasStarted
+  );
+}
+
+/**
+ * Tells what has become of a restart whose answer the agent has not saved.
+ *
+ * A run counts as its result if it has begun after the checkpoint, whoever has started it: the unit
+ * file and the credentials were in place by then. In any doubt the restart is `due` again.
+ * `queued`: systemd has a job that will begin such a run.
+ */
+function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
+  const { checkpoint, loaded, invocationId } = input;
+  const before = checkpoint?.pending === 'restart' ? checkpoint.begins?.after : undefined;
+  if (before === undefined || loaded === null) return 'due';
+  // When the old run has ended, systemd turns the restart into a start.
+  if (loaded.job === 'restart' || (loaded.job === 'start' && !isUp(loaded))) return 'queued';
+  const isEnding = loaded.job === 'stop' || loaded.activeState === 'deactivating';
+  const runs = isUp(loaded) && !isEnding && !waitsForRestart(loaded.subState);
+  return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
 }

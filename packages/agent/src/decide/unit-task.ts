@@ -1,4 +1,5 @@
 import type {
+  AgentRegistry,
   Assignment,
   JobEnd,
   LoadedUnit,
@@ -94,3 +95,6 @@ export interface UnitTask {
   /** Mod revision of the assignment that the task follows from. 0: there is none. */
   readonly revision: number;
 }
+
+/** Reads the texts of unit files by their hashes, from etcd or from a cache on disk. */
+export type UnitFileReader = Pick<AgentRegistry, 'unitFiles'>;

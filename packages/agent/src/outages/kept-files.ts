@@ -6,7 +6,6 @@ import {
   serializeUnitFile,
 } from '@muster/core';
 import type {
-  AgentRegistry,
   AgentSnapshot,
   AssignmentStore,
   Log,
@@ -18,11 +17,10 @@ import type { UnitHost } from '@muster/core/files';
 import { keptExcerpt } from '@muster/core/recovery';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
 import { isFromBefore, lastOrder } from '../decide/kept.ts';
-
-type Reader = Pick<AgentRegistry, 'unitFiles'>;
+import type { UnitFileReader } from '../decide/unit-task.ts';
 
 export interface KeptFilesOptions {
-  readonly registry: Reader;
+  readonly registry: UnitFileReader;
   readonly store: KeptFileStore;
   readonly assignments: Pick<AssignmentStore, 'load'>;
   readonly log: Log;
@@ -65,7 +63,7 @@ export class KeptFiles {
   }
 
   /** Returns a reader that has the collected files as well. */
-  addTo(reader: Reader): Reader {
+  addTo(reader: UnitFileReader): UnitFileReader {
     if (this.#files.size === 0) return reader;
     return {
       unitFiles: async (hashes) => {

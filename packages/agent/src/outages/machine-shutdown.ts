@@ -50,16 +50,13 @@ export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<
       if (up.length === 0) return 'ended';
       answeredAt = clock.monotonic();
       const now = JSON.stringify(up);
-      if (now !== before || up.some(isEnding)) changedAt = answeredAt;
+      if (now !== before || up.some(isDeactivating)) changedAt = answeredAt;
       before = now;
       onWait(up.map(({ name }) => name));
       // systemd stops sockets, paths and mounts after all services, and so after musterd.
       const isLast = !up.some(({ name }) => name.endsWith('.service'));
-      for (const { name } of up.filter(
-        (unit) => !isEnding(unit) && (isLast || unit.job === null),
-      )) {
-        await systemd.stop(name, isLast);
-      }
+      const toStop = up.filter((unit) => !isDeactivating(unit) && (isLast || unit.job === null));
+      for (const { name } of toStop) await systemd.stop(name, isLast);
     } catch (err) {
       log.debug({ err }, 'cannot list the units that are up');
     }
@@ -75,6 +72,6 @@ export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<
   }
 }
 
-function isEnding({ activeState }: LoadedUnit): boolean {
+function isDeactivating({ activeState }: LoadedUnit): boolean {
   return activeState === 'deactivating';
 }

@@ -1,12 +1,11 @@
-import { getsNoFile } from '@muster/core';
-import type { AgentRegistry, Revision } from '@muster/core';
+import { getsNoFile, StoreUnavailableError } from '@muster/core';
+import type { Revision } from '@muster/core';
 import type { Download } from '@muster/core/files';
-import { isUp } from '../decide/is-up.ts';
 import { holdBack } from '../decide/hold-back.ts';
 import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import { isUp } from '../decide/is-up.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Attempt, PreparedUnit, Provide, Provider } from './provider.ts';
-import { hashToPrepare, hashToStart, TaskTexts } from './task-texts.ts';
 
 interface Need {
   readonly provider: Provider;
@@ -73,7 +72,7 @@ export class Preparations {
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
-    reader: Pick<AgentRegistry, 'unitFiles'>,
+    reader: UnitFileReader,
   ): Promise<SortedTasks> {
     const outage = await this.#texts.read(tasks, reader);
     if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
@@ -205,4 +204,35 @@ function withProvided(
   const starts = task.job === 'restart' || (task.job === 'start' && !isRunning);
   if (!starts || task.checkpoint === null || providedRevision === 0) return { ...task, text };
   return { ...task, text, checkpoint: { ...task.checkpoint, providedRevision } };
+}
+
+/** Returns the hash of the file that the task writes or starts. Healing does not wait for podman. */
+function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): string | null {
+  const starts = (job === 'start' || job === 'restart') && !isHealing;
+  return write ?? (starts ? (checkpoint?.hash ?? null) : null);
+}
+
+/** Like `hashToPrepare`, but also for healing. */
+function hashToStart(task: UnitTask): string | null {
+  return hashToPrepare({ ...task, isHealing: false });
+}
+
+/** The unit files of the open tasks. A task that waits does not read etcd in each pass. */
+class TaskTexts {
+  /** hash → text */
+  readonly known = new Map<string, string>();
+
+  /** Forgets all other files. @returns the error if etcd could not be read, else null */
+  async read(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
+    const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
+    for (const hash of this.known.keys()) if (!wanted.has(hash)) this.known.delete(hash);
+    const missing = [...wanted].filter((hash) => !this.known.has(hash));
+    if (missing.length === 0) return null;
+    try {
+      for (const [hash, text] of await reader.unitFiles(missing)) this.known.set(hash, text);
+      return null;
+    } catch (cause) {
+      return new StoreUnavailableError('cannot read unit files from etcd', { cause });
+    }
+  }
 }

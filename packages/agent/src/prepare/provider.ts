@@ -1,6 +1,6 @@
-import type { AgentRegistry, Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
+import type { Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
 import type { Download } from '@muster/core/files';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */
 export interface Provider {
@@ -18,7 +18,7 @@ export interface Provider {
     /** @param acceptedAt - as in the `AgentSnapshot` of these units */
     setUnits(units: readonly UnitInput[], acceptedAt?: Revision): void;
     /** Takes the place of `setUnits` after a boot without etcd. The machine may have more units. */
-    setOfflineUnits?(units: readonly UnitInput[], files: Pick<AgentRegistry, 'unitFiles'>): void;
+    setOfflineUnits?(units: readonly UnitInput[], files: UnitFileReader): void;
   };
   /** After a call of the listener, units whose preparation has failed are tried again at once. */
   onChange?(listener: () => void): Unsubscribe | undefined;

@@ -1,7 +1,7 @@
 import { factsOf } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
 import { isUp } from '../decide/is-up.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
 
 /** How the unit with `Proxy=` stands on this machine. */
@@ -66,7 +66,7 @@ class UnitFinder {
   readonly #isProxy = new Map<string, boolean>();
   #units: readonly UnitInput[] | null = null;
   /** null: the units are from etcd. */
-  #offlineFiles: Pick<AgentRegistry, 'unitFiles'> | null = null;
+  #offlineFiles: UnitFileReader | null = null;
   #isReading = false;
 
   constructor(proxy: LocalProxy, options: ProxyOptions) {
@@ -79,10 +79,7 @@ class UnitFinder {
     return this.#units !== null && this.#offlineFiles === null;
   }
 
-  setUnits(
-    units: readonly UnitInput[],
-    offlineFiles: Pick<AgentRegistry, 'unitFiles'> | null,
-  ): void {
+  setUnits(units: readonly UnitInput[], offlineFiles: UnitFileReader | null): void {
     this.#offlineFiles = offlineFiles;
     this.#units = units;
     // The agent's next full pass tries again.

@@ -3,12 +3,12 @@ import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { Download } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { Health, HealthEvents, UnitHealth } from '../checks/unit-health.ts';
+import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
+import type { Problem } from '../decide/states.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
 import type { Flaps } from './flaps.ts';
 import { TimerStates } from './timer-states.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
-import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
-import type { Problem } from '../decide/states.ts';
 
 /** The events since the last pass that are not in the inputs. */
 export interface PassEvents extends HealthEvents {
@@ -38,6 +38,13 @@ export interface Observed {
   readonly isPlain: boolean;
 }
 
+interface Options {
+  readonly systemd: Systemd;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bootId: string;
+}
+
 /** Even a busy agent looks this often for services that systemd has restarted. */
 const lookEveryMs = 500;
 
@@ -45,48 +52,43 @@ const lookEveryMs = 500;
  * The present states of this machine's units. `Publisher` decides when they are written to etcd.
  */
 export class ObservedStates {
-  readonly #systemd: Systemd;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #bootId: string;
+  readonly #options: Options;
   readonly #flaps = new Map<string, Flaps>();
   readonly #health: UnitHealth;
   readonly #timers: TimerStates;
   #states = new Map<string, Observed>();
   #lookedAt = -Infinity;
 
-  constructor(
-    options: { systemd: Systemd; clock: Clock; log: Log; bootId: string },
-    health: UnitHealth,
-  ) {
+  constructor(options: Options, health: UnitHealth) {
     this.#health = health;
     this.#timers = new TimerStates(options);
-    this.#systemd = options.systemd;
-    this.#clock = options.clock;
-    this.#log = options.log;
-    this.#bootId = options.bootId;
+    this.#options = options;
   }
 
   get states(): ReadonlyMap<string, Observed> {
     return this.#states;
   }
 
-  /** Returns the units that are flapping. */
-  flapping(): readonly string[] {
-    return [...this.#states.values()]
-      .filter(({ report }) => report.flapping !== undefined)
-      .map(({ report }) => report.unit);
+  unitsWhere(matches: (report: StateReport) => boolean): string[] {
+    const units: string[] = [];
+    for (const [unit, { report }] of this.#states) if (matches(report)) units.push(unit);
+    return units;
   }
 
-  /** Returns the number of units that fail their check. */
-  unhealthy(): number {
-    const states = [...this.#states.values()];
-    return states.filter(({ report }) => report.check?.status === 'failing').length;
+  flapping(): readonly string[] {
+    return this.unitsWhere((report) => report.flapping !== undefined);
+  }
+
+  countByActiveState(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { report } of this.#states.values())
+      counts.set(report.activeState, (counts.get(report.activeState) ?? 0) + 1);
+    return counts;
   }
 
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
   async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
-    const now = this.#clock.monotonic();
+    const now = this.#options.clock.monotonic();
     this.#forgetReplaced(inputs, events);
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
@@ -130,8 +132,8 @@ export class ObservedStates {
       const download = events.downloads.get(unit);
       if (isNew && download === undefined && input.assignment?.role !== 'released') continue;
       const derived = deriveState(input, {
-        bootId: this.#bootId,
-        now: this.#clock.now(),
+        bootId: this.#options.bootId,
+        now: this.#options.clock.now(),
         run: runs.get(unit) ?? null,
         problem: problems.get(unit) ?? null,
         download,
@@ -178,7 +180,7 @@ export class ObservedStates {
     inputs: readonly UnitInput[],
     { ended, awaited, isBusy, isPartial }: PassEvents,
   ): Promise<ReadonlyMap<string, UnitRun>> {
-    const now = this.#clock.monotonic();
+    const now = this.#options.clock.monotonic();
     const isQuiet = ended.size === 0 && awaited.size === 0;
     const looksAtAll = !isBusy && (isQuiet || now - this.#lookedAt >= lookEveryMs);
     if (looksAtAll && !isPartial) this.#lookedAt = now;
@@ -198,7 +200,7 @@ export class ObservedStates {
       return looksAtAll && loaded.activeState === 'active' && unit.endsWith('.service');
     });
     if (changed.length === 0) return new Map();
-    return this.#systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));
+    return this.#options.systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));
   }
 
   async #countRestarts(
@@ -215,7 +217,7 @@ export class ObservedStates {
       return previousId !== null && presentId !== null && previousId !== presentId;
     });
     const names = candidates.map(({ unit }) => unit);
-    const counts = names.length === 0 ? new Map() : await this.#systemd.restarts(names);
+    const counts = names.length === 0 ? new Map() : await this.#options.systemd.restarts(names);
     for (const [unit, counted] of counts) {
       this.#flaps.set(unit, recordCounter(this.#flaps.get(unit) ?? noFlaps, counted, now));
     }
@@ -226,6 +228,6 @@ export class ObservedStates {
 
   #logFlapping(before: StateReport | null, { unit, flapping: restarts }: StateReport): void {
     if (restarts === undefined || before?.flapping !== undefined) return;
-    this.#log.warn({ unit, restarts }, 'a unit is flapping');
+    this.#options.log.warn({ unit, restarts }, 'a unit is flapping');
   }
 }

@@ -1,20 +1,17 @@
-import { drainingSubState, isActive, isServing } from '@muster/core';
-import type { AgentRegistry, Clock, Log, StateReport, Systemd } from '@muster/core';
+import { drainingSubState, isActive, withTimeout } from '@muster/core';
+import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
+import type { OwnAddresses } from '../act/own-addresses.ts';
 import type { UnitHealth } from '../checks/unit-health.ts';
+import { sameReport } from '../decide/states.ts';
+import type { UnitInput } from '../decide/unit-task.ts';
 import { allowPublish } from './damping.ts';
 import type { PublishedState } from './damping.ts';
-import { ObservedStates } from './observed-states.ts';
-import type { Observed, PassEvents } from './observed-states.ts';
-import type { OwnAddresses } from '../act/own-addresses.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
-import { sameReport } from '../decide/states.ts';
+import type { Observed, ObservedStates, PassEvents } from './observed-states.ts';
 
 export interface PublisherOptions {
   readonly registry: AgentRegistry;
-  readonly systemd: Systemd;
   readonly clock: Clock;
   readonly log: Log;
-  readonly bootId: string;
   readonly addresses?: Pick<OwnAddresses, 'isListed'>;
 }
 
@@ -39,10 +36,10 @@ export class Publisher {
   readonly #observed: ObservedStates;
   readonly #health: UnitHealth;
 
-  constructor(options: PublisherOptions, health: UnitHealth) {
+  constructor(options: PublisherOptions, observed: ObservedStates, health: UnitHealth) {
     this.#options = options;
     this.#health = health;
-    this.#observed = new ObservedStates(options, health);
+    this.#observed = observed;
   }
 
   /**
@@ -99,43 +96,7 @@ export class Publisher {
       this.#session = null;
       log.debug({ err }, 'cannot announce that units stop');
     });
-    const over = new AbortController();
-    await Promise.race([written, clock.sleep(announceMs, over.signal)]);
-    over.abort();
-  }
-
-  activeStates(): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const { report } of this.#observed.states.values()) {
-      counts.set(report.activeState, (counts.get(report.activeState) ?? 0) + 1);
-    }
-    return counts;
-  }
-
-  unitNames(): readonly string[] {
-    return [...this.#observed.states.keys()];
-  }
-
-  unitsUp(): readonly string[] {
-    return [...this.#observed.states].flatMap(([unit, { report }]) => {
-      return ['inactive', 'failed'].includes(report.activeState) ? [] : [unit];
-    });
-  }
-
-  /** Returns the units that can serve clients, also those that wait for them to leave. */
-  serving(): ReadonlySet<string> {
-    const units = new Set<string>();
-    for (const [unit, { report }] of this.#observed.states) if (isServing(report)) units.add(unit);
-    return units;
-  }
-
-  /** Returns the units that are flapping. */
-  flapping(): readonly string[] {
-    return this.#observed.flapping();
-  }
-
-  unhealthy(): number {
-    return this.#observed.unhealthy();
+    await withTimeout(written, announceMs, clock);
   }
 
   /** Publishes all states again, and removes those of units that have left this machine. */

@@ -1,5 +1,5 @@
 import type { AgentSnapshot, Assignment } from '@muster/core';
-import { addedAssignments } from './added-assignments.ts';
+import { addedAssignments } from './first-starts.ts';
 
 const assignment = (unit: string): Assignment => ({
   unit,
