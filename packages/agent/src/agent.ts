@@ -60,16 +60,14 @@ export interface AgentOptions extends AutoPortOptions, ProviderOptions, LeavingO
   readonly log: Log;
   readonly bootId: string;
   readonly pollMs: number;
-  /** Starts units if the machine boots while etcd cannot be reached. Absent: they wait for etcd. */
+  /** Starts units if etcd is unreachable at boot. Without it, the units wait for etcd. */
   readonly offlineStart?: OfflineStart;
-  /** Absent: units are kept after a restore, but their files are not saved. */
+  /** Saves the files of units that are kept after a restore. Units are also kept without it. */
   readonly keptFiles?: KeptFiles;
   readonly observer?: AgentObserver;
 }
 
-/**
- * The assignments that a pass carries out: those in etcd, or the cached ones of an offline start.
- */
+/** Where a pass gets its assignments: from etcd, or from the cache in an offline start. */
 interface AssignmentSource {
   readonly reader: AssignmentReader;
   readonly plan: typeof planUnit;
@@ -94,7 +92,7 @@ interface Observation extends Pick<PassEvents, 'isBusy' | 'texts'> {
   readonly inputs: readonly UnitInput[];
 }
 
-/** The tasks of a pass and their basis, which can be newer than the observation. */
+/** The tasks of a pass, and the data they were planned from, which may postdate the observation. */
 interface Plan {
   readonly snapshot: AgentSnapshot;
   readonly inputs: readonly UnitInput[];
@@ -112,7 +110,7 @@ interface Plan {
  * `FirstStarts` lets a few new units go ahead of that comparison.
  */
 export class Agent {
-  /** Lets clients leave before a stop, also before one of the whole machine. */
+  /** Drains clients from a unit before it stops, and from all units before a shutdown. */
   readonly leaving: Leaving;
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
@@ -124,7 +122,7 @@ export class Agent {
   readonly #publisher: Publisher;
   readonly #health: UnitHealth;
   readonly #fence: SelfFencing;
-  /** null: the checkpoints have not been read yet. */
+  /** Null until the checkpoints have been loaded. */
   #checkpoints: Checkpoints | null = null;
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
@@ -135,16 +133,16 @@ export class Agent {
   readonly #readAhead = new ReadAhead();
   readonly #firstStarts: FirstStarts;
   readonly #jobs: JobEnds;
-  /** Units that the previous pass started again without a request. */
+  /** The units that the previous pass restarted because it found them down. */
   #healed: ReadonlySet<string> = new Set();
   #wasRegistered = false;
   /** systemd has reported a change since the last list of all units was requested. */
   #hasSystemdChanged = false;
-  /** A probe or a preparation has had a result since the present pass began. */
+  /** Whether a probe or a preparation has produced a result since the current pass began. */
   #hasNews = false;
-  /** The last pass served a request and left at most one job open, so few passes will follow. */
+  /** Whether the last pass served a request and is nearly done. The loop then pauses less. */
   #isForRequest = false;
-  /** The inputs of the last pass, if it left nothing to do or to publish. Else null. */
+  /** The inputs of the last pass, or null if that pass left something to do or to publish. */
   #settled: PassInputs | null = null;
 
   constructor(options: AgentOptions) {
@@ -287,7 +285,7 @@ export class Agent {
     checkpoints.follow(snapshot);
     await checkpoints.retry();
     await keptFiles?.collect(snapshot, () => checkpoints.all(), unitHost);
-    // Copied before the units are listed, so that the list shows the effect of each of these jobs.
+    // Read the finished jobs before listing the units, so that the list shows their effects.
     const endedBefore = this.#jobs.list();
     const texts =
       this.#settled?.snapshot === snapshot
@@ -296,7 +294,7 @@ export class Agent {
     return { source, signal, snapshot, checkpoints, endedBefore, texts };
   }
 
-  /** The fast path: reports the units that it started in the last pass, and plans new starts. */
+  /** Runs the fast path: reports the units that it started last time, and plans new starts. */
   async #planFirstStarts(pass: Pass): Promise<readonly UnitTask[]> {
     const { source, snapshot, checkpoints, endedBefore: ended, texts } = pass;
     const known = { checkpoints, files: this.#files, isHeld: source.isHeld };

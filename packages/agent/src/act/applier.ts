@@ -25,26 +25,26 @@ export interface ApplierOptions {
 /** A job that this process has requested and that has not ended yet, as far as it knows. */
 export interface AwaitedJob {
   readonly type: JobType;
-  /** Boot-clock ms of the request. */
+  /** The time of the request, in ms on the boot clock. */
   readonly since: number;
-  /** Mod revision of the assignment that the job follows from. 0: there was none. */
+  /** The mod revision of the assignment that caused the job, or 0 if there was none. */
   readonly revision: number;
 }
 
-/** The agent's knowledge. The applier updates it while it carries out tasks. */
+/** The agent's mutable state, which the applier updates while it carries out tasks. */
 export interface AgentState {
   readonly checkpoints: Checkpoints;
-  /** unit → hash of muster's unit file on disk */
+  /** The hash of each unit file that muster has on disk, by unit name. */
   readonly files: Map<string, string>;
   /** Returns whether the assignments behind the tasks are still valid. */
   readonly isHeld: () => boolean;
   /** Called with the units that are about to be stopped or restarted. Never rejects. */
   readonly beforeStops?: (units: readonly string[]) => Promise<void>;
-  /** unit → its latest job, until that has ended */
+  /** The latest job of each unit, until that job has ended. */
   readonly awaited: Map<string, AwaitedJob>;
   /**
-   * unit → its mark in `Systemd.fenced` when its latest job was requested. null: it had none. It
-   * outlives a request that got no answer, because systemd may have accepted that job.
+   * Each unit's value in `Systemd.fenced` when its latest job was requested, or null if it had
+   * none. The entry is kept if the request gets no response, because systemd may have accepted it.
    */
   readonly marksAtRequest: Map<string, number | null>;
 }
@@ -53,22 +53,19 @@ export interface Outcome {
   /** The number of tasks that were done without a job. No event will report their effect. */
   readonly doneWithoutJob: number;
   readonly failed: number;
-  /** Units that the agent started again without a request. */
+  /** The units that were started again because they were found down. */
   readonly healed: readonly string[];
 }
 
-/** If nothing has failed for this long, delays begin with the shortest again. */
+/** The retry backoff is reset after this time without a failure. */
 const forgetMs = 10 * 60_000;
 
-/** Keeps the agent from repeating a failed task at once. */
+/** The backoff of a unit, which keeps the agent from retrying a failed task at once. */
 interface Delay {
   readonly failures: number;
-  /** Boot-clock ms. */
+  /** The earliest time for the retry, in ms on the boot clock. */
   readonly until: number;
-  /**
-   * Mod revision of the assignment that could not be carried out. 0: there was none. A newer
-   * assignment is tried at once.
-   */
+  /** The mod revision of the failed assignment, or 0 if none. A newer one is tried at once. */
   readonly revision: number;
 }
 
@@ -89,7 +86,7 @@ export class Applier {
   readonly #options: ApplierOptions;
   readonly #delays = new Map<string, Delay>();
   readonly #problems = new Map<string, Problem>();
-  /** Units that systemd could not stop. Their problem is solved when they are down. */
+  /** The units that systemd could not stop. Their problem is cleared once they are down. */
   readonly #unstopped = new Set<string>();
 
   constructor(options: ApplierOptions) {
@@ -107,12 +104,12 @@ export class Applier {
     return delay?.revision === revision && this.#options.clock.monotonic() < delay.until;
   }
 
-  /** Ends the delays of the units that have a problem, because its cause may be gone. */
+  /** Cancels the backoff of all units that have a problem, because its cause may be gone. */
   retryNow(): void {
     for (const unit of this.#problems.keys()) this.#delays.delete(unit);
   }
 
-  /** Forgets the failures of all other units, because they have left this machine. */
+  /** Forgets the failures of all but the given units. The others have left this machine. */
   keepOnly(units: Pick<ReadonlySet<string>, 'has'>): void {
     for (const unit of this.#delays.keys()) if (!units.has(unit)) this.#delays.delete(unit);
     for (const unit of this.#problems.keys()) if (!units.has(unit)) this.#problems.delete(unit);
@@ -145,8 +142,8 @@ export class Applier {
   }
 
   /**
-   * Records why tasks are not carried out now. A unit that waits loses the problem of an earlier
-   * assignment. @returns whether there is something new to publish
+   * Records the errors of blocked tasks, and clears a waiting unit's problem if it belongs to an
+   * earlier assignment. Returns whether there is something new to publish.
    */
   postpone({ waiting, failed }: SortedTasks): boolean {
     const outdated = waiting.filter(
@@ -187,11 +184,11 @@ export class Applier {
     );
     if (ending.length > 0) await state.beforeStops?.(ending.map(({ unit }) => unit));
     const runs = await this.#runsBefore(ending.filter(({ job }) => job === 'restart'));
-    // Read only now, because the lease may have been lost and regained during the steps before.
+    // Read the fenced units only now: the lease may have been lost and regained in the meantime.
     const fenced = await this.#options.systemd.fenced();
     await each((task) => this.#job(task, state, fenced, runs.get(task.unit)));
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
-    // Without the checkpoint of the task, because its other steps are not done yet.
+    // These stops do not save the task's checkpoint, because its other steps have failed.
     await Promise.all(
       stops.map((task) =>
         attempt(task, () => this.#job({ ...task, checkpoint: null }, state, fenced)),
@@ -222,11 +219,11 @@ export class Applier {
     state.files.set(task.unit, task.write);
   }
 
-  /** This follows the reload, so that a permission is never used with the file of another content. */
+  /** Sets a `Once=yes` job's mark. This follows the reload, so no old file can use the permit. */
   async #mark({ unit, mark }: UnitTask): Promise<void> {
     if (mark === undefined) return;
     const { systemd } = this.#options;
-    // After an undo, systemd still has the failure of another content.
+    // After an undo, systemd still remembers the failure of the other version of the job.
     if (isJobDone(mark?.stage)) await systemd.resetFailed(unit);
     await systemd.setRunMark(unit, mark);
   }
@@ -272,7 +269,7 @@ export class Applier {
     await Promise.all(toReload.map((task) => attempt(task, () => reloading)));
   }
 
-  /** Returns unit → `after` of its checkpoint. Without it, a crash can only repeat the restart. */
+  /** Returns each unit's invocation id before its restart. Without it, a crash may repeat that. */
   async #runsBefore(restarts: readonly UnitTask[]): Promise<ReadonlyMap<string, string>> {
     const { systemd, log } = this.#options;
     const units = restarts.map(({ unit }) => unit);
@@ -310,7 +307,8 @@ export class Applier {
         await this.#requestJob(task);
       } catch (error) {
         state.awaited.delete(task.unit);
-        // The unit with this name belongs to the host now. Only muster's own data is removed.
+        // The host now has its own unit of this name, so remove only muster's data and stop
+        // nothing.
         if (error instanceof HostUnitError && task.revision === 0)
           return this.#forget(task.unit, state);
         throw error;
@@ -319,7 +317,7 @@ export class Applier {
     if (task.setsEpoch && task.epoch !== null)
       await this.#options.systemd.setEpoch(task.unit, task.epoch);
     if (task.checkpoint === null) return;
-    // A task without a job does not end the wait for clients.
+    // A task without a job keeps the deadline of a drain that is in progress.
     const leavesUntil = task.job === null ? checkpoints.get(task.unit)?.leavesUntil : undefined;
     await checkpoints.keep(
       leavesUntil === undefined ? task.checkpoint : { ...task.checkpoint, leavesUntil },
@@ -337,7 +335,7 @@ export class Applier {
   #succeed(task: UnitTask): void {
     const { unit, job, write, remove } = task;
     if (task.isHealing) this.#delay(task, 1_000, 60_000);
-    // A stop keeps its delay until it is known whether the unit has ended.
+    // A stop keeps its backoff until it is known whether the unit has really ended.
     else if ((job !== null && job !== 'stop') || write !== null || remove) {
       this.#delays.delete(unit);
     }
@@ -345,7 +343,7 @@ export class Applier {
     this.#unstopped.delete(unit);
   }
 
-  /** Doubles the delay after each failure in a row. @returns milliseconds */
+  /** Sets the unit's backoff, which doubles with each failure in a row. Returns it in ms. */
   #delay(
     { unit, revision }: Pick<UnitTask, 'unit' | 'revision'>,
     firstMs: number,
@@ -365,7 +363,7 @@ export class Applier {
     const delayMs = this.#delay(task, 500, 30_000);
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
-    // An outage is not a problem of the unit.
+    // An outage of systemd or etcd is not published as a problem of the unit.
     if (!isOutage) {
       this.#problems.set(task.unit, problemOf(error, task.revision));
     }
@@ -385,7 +383,7 @@ function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: AgentState): 
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }
 
-/** More tasks of one kind share a line, which spares musterd and journald much work in a launch. */
+/** If more tasks than this are alike, they share one log line, which makes big launches cheaper. */
 const maxLines = 20;
 
 /** Logs the tasks that were carried out. */

@@ -21,7 +21,7 @@ import type { Checkpoints } from './checkpoints.ts';
 
 export interface AutoPortOptions {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
-  /** Absent: ports are chosen anew after a boot. */
+  /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
   readonly portStore?: PortStore | undefined;
   readonly clock: Clock;
   readonly log: Log;
@@ -31,11 +31,11 @@ interface Pass {
   readonly inputs: readonly UnitInput[];
   readonly checkpoints: Checkpoints;
   readonly texts: UnitFileReader;
-  /** Knows the file with which a service runs. */
+  /** Provides the text of the unit file that a service is running with. */
   readonly health: { textOf(input: UnitInput): string | null };
 }
 
-/** This limits the looks at the ports of units that crash again and again, and failing writes. */
+/** The minimum interval between port scans for crash-looping units, and between failed saves. */
 const repeatMs = 5_000;
 
 /**
@@ -49,17 +49,19 @@ export class AutoPorts {
   readonly #options: AutoPortOptions;
   readonly #onChange: () => void;
   readonly #given = new Map<string, number>();
-  /** The content of the store. null: it has not been read. */
+  /** The ports in `portStore`, or null until they have been loaded. */
   #stored: ReadonlyMap<string, number> | null = null;
   #saveAt = Infinity;
   #hasWarned = false;
   #lookedAt = -Infinity;
-  /** unit → the hash of a file that is known to have `Ports=auto` */
+  /** For each unit, the hash of a file that is already known to have `Ports=auto`. */
   readonly #neededFor = new Map<string, string>();
-  /** Another unit names the port of each of these, so they give it up as soon as they are down. */
+  /**
+   * Units whose port another unit names explicitly. They get a new one as soon as they are down.
+   */
   readonly #yielding = new Set<string>();
 
-  /** @param onChange - called when a checkpoint has got another port */
+  /** @param onChange - called when the port in a checkpoint has changed */
   constructor(options: AutoPortOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
@@ -76,7 +78,7 @@ export class AutoPorts {
     }
   }
 
-  /** Returns a prober that puts the port of each copy in the place of `autoPort`. */
+  /** Wraps a prober so that the placeholder `autoPort` is replaced by the unit's actual port. */
   resolving(prober: Prober): Prober {
     return {
       probe: (request, signal) => {
@@ -90,8 +92,8 @@ export class AutoPorts {
   }
 
   /**
-   * Holds back the units that name the port of a running copy, which would answer their checks and
-   * get their requests. Call it before any copy begins to leave for these tasks.
+   * Blocks units whose fixed port is the automatic port of a running unit, which would receive
+   * their health checks and requests. Call it before any drain begins for these tasks.
    */
   async holdBackClashes(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
     if (this.#given.size === 0) return sorted;
@@ -160,7 +162,7 @@ export class AutoPorts {
     return port !== undefined && (spans === null || isAmong(spans, port));
   }
 
-  /** Healing starts a unit without reading its text. */
+  /** A healing task has no text, so it needs a port if its unit already has one. */
   #needsPort({ unit, text, job }: UnitTask): boolean {
     return text ? factsOf(unit, text).hasAutoPort : job === 'start' && this.#given.has(unit);
   }
@@ -176,7 +178,7 @@ export class AutoPorts {
     if (units.length === 0) return;
     const lacking = new Set(tasks.filter((task) => !this.#hasUsable(task)).map(({ unit }) => unit));
     const holding = units.filter((unit) => this.#given.has(unit) && !lacking.has(unit));
-    // A unit that runs at any time during the look may be the listener itself.
+    // A unit that runs at any time during the port scan may itself be the listener on its port.
     const before = await this.#lastRuns(holding);
     const isLookNeeded = before.size > 0 || holding.length < units.length;
     const listening = isLookNeeded ? await systemd.ports.listening() : new Set<number>();
@@ -209,7 +211,7 @@ export class AutoPorts {
     }
   }
 
-  /** systemd starts these units again without a task, and a taken port may be why they crash. */
+  /** Returns the units awaiting an automatic restart, since a taken port may be why they crash. */
   #crashing({ inputs }: Pass): string[] {
     const now = this.#options.clock.monotonic();
     if (now - this.#lookedAt < repeatMs) return [];
@@ -220,7 +222,7 @@ export class AutoPorts {
     return waiting.map(({ unit }) => unit);
   }
 
-  /** Returns those of the units that have no process now, each with the id of its last run. */
+  /** Returns those of the units that have no process now, each with its last invocation id. */
   async #lastRuns(units: readonly string[]): Promise<Map<string, string | null>> {
     if (units.length === 0) return new Map();
     const { systemd } = this.#options;
@@ -267,7 +269,7 @@ export class AutoPorts {
     return this.#stored;
   }
 
-  /** A full disk keeps no unit from starting. Later passes try again. */
+  /** Saves the ports. A failure, such as a full disk, blocks no start and is retried later. */
   async #save(): Promise<void> {
     const { portStore, clock, log } = this.#options;
     if (clock.monotonic() < this.#saveAt) return;
@@ -288,7 +290,7 @@ function mayListen(loaded: LoadedUnit): boolean {
   return isUp(loaded) && !waitsForRestart(loaded.subState);
 }
 
-/** Whether the assigned file is on disk, and no run with another one is left. */
+/** Returns whether the assigned file is on disk, and no process of an older file can be running. */
 function hasOneFile({ assignment, checkpoint, fileHash, loaded }: UnitInput): boolean {
   if (checkpoint?.hash !== fileHash || assignment?.hash !== fileHash) return false;
   return checkpoint.pending === null && checkpoint.runsWith === undefined && loaded?.job == null;

@@ -21,7 +21,9 @@ export class Checkpoints {
   readonly #store: CheckpointStore;
   readonly #log: Pick<Log, 'warn'>;
   readonly #checkpoints = new Map<string, UnitCheckpoint>();
-  /** They are stored with the checkpoints, but kept apart here, so that no plan depends on them. */
+  /**
+   * Notes are stored inside the checkpoints, but kept apart here, so that no plan depends on them.
+   */
   readonly #notes = new Map<string, RunNote>();
   readonly #ports = new Map<string, number>();
   readonly #unwritten = new Map<string, string>();
@@ -48,7 +50,7 @@ export class Checkpoints {
     return new Checkpoints(store, log, await store.load());
   }
 
-  /** Has to be called with the snapshot from which the next checkpoints follow. */
+  /** Call this with the snapshot that the next checkpoints will be based on. */
   follow({ keepsUnits, acceptedAt }: AgentSnapshot): void {
     this.#acceptedAt = keepsUnits === true ? acceptedAt : undefined;
   }
@@ -69,7 +71,9 @@ export class Checkpoints {
     return this.#notes.get(unit) ?? noNote;
   }
 
-  /** Like `keep`, for what the agent has seen of a unit's runs. */
+  /**
+   * Stores what the agent has observed of a unit's runs. Like `keep`, it retries a failed write.
+   */
   async note(unit: string, note: RunNote): Promise<void> {
     this.#notes.set(unit, note);
     const checkpoint = this.#checkpoints.get(unit);
@@ -77,8 +81,8 @@ export class Checkpoints {
   }
 
   /**
-   * Call this before the checkpoint of a job that follows from an order, which stores the change.
-   * The run that the job ends has not crashed, and a start or restart leaves old crashes behind.
+   * Updates the unit's note for a requested job, so that the run which the job ends is not counted
+   * as a crash. A start or restart also clears the last crash. The next checkpoint stores the note.
    */
   noteOrder(unit: string, job: JobType): void {
     const note = this.#notes.get(unit);
@@ -88,7 +92,7 @@ export class Checkpoints {
     this.#notes.set(unit, { ...note, ...ends, crash: job === 'stop' ? note.crash : undefined });
   }
 
-  /** Like `keep`, for the port in the unit's present checkpoint and in all later ones. */
+  /** Sets the port in the unit's current checkpoint and in all later ones. Null removes it. */
   async setPort(unit: string, port: number | null): Promise<void> {
     if (port === null) this.#ports.delete(unit);
     else this.#ports.set(unit, port);
@@ -102,8 +106,8 @@ export class Checkpoints {
   }
 
   /**
-   * For the checkpoint before a start or restart, which must not be repeated after a crash.
-   * @throws when it cannot be written; the old checkpoint stays then
+   * Writes a checkpoint that must be on disk before a start or restart, lest a crash repeat that.
+   * @throws if the write fails; the old checkpoint then remains in effect
    */
   async save(next: UnitCheckpoint): Promise<void> {
     const checkpoint = this.#withPort(this.#withAcceptance(next));
@@ -112,12 +116,12 @@ export class Checkpoints {
     this.#unwritten.delete(checkpoint.unit);
   }
 
-  /** Changes the checkpoint in any case. If it cannot be written, `retry` tries again. */
+  /** Updates the checkpoint in memory and tries to write it. `retry` repeats a failed write. */
   async keep(next: UnitCheckpoint): Promise<void> {
     const checkpoint = this.#withPort(this.#withAcceptance(next));
     const { unit, hash } = checkpoint;
     const note = this.noteOf(unit);
-    // A crash is always one of the file that the state names.
+    // A recorded crash belongs to one version of the unit file, so a new hash clears it.
     if (note.crash !== undefined && this.get(unit)?.hash !== hash)
       this.#notes.set(unit, { ...note, crash: undefined });
     this.#checkpoints.set(unit, checkpoint);

@@ -8,7 +8,7 @@ import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
  */
 export class FileComparison {
   readonly #log: Pick<Log, 'warn'>;
-  /** hash → its `runtimeHash`, for units whose file changes. null: etcd has no readable text. */
+  /** The `runtimeHash` of each compared file, by its hash. Null if etcd has no valid text. */
   readonly #known = new Map<string, string | null>();
 
   constructor(log: Pick<Log, 'warn'>) {
@@ -29,7 +29,7 @@ export class FileComparison {
     }
   }
 
-  /** Returns the input with its `equivalentHashes`. null: its files have not been read yet. */
+  /** Adds `equivalentHashes` to the input. Returns null if its files have not been read yet. */
   compare(input: UnitInput): UnitInput | null {
     const versions = versionsOf(input);
     const assigned = versions[0];

@@ -16,7 +16,7 @@ interface FirstStartsOptions {
 
 export type Known = Pick<AgentState, 'checkpoints' | 'files' | 'isHeld'>;
 
-/** With more units, a complete pass costs little more. */
+/** With more new units than this, the fast path saves little compared to a complete pass. */
 const maxUnits = 10;
 
 /**
@@ -27,9 +27,9 @@ const maxUnits = 10;
 export class FirstStarts {
   readonly #options: FirstStartsOptions;
   readonly #providers: readonly Provider[];
-  /** The assignments of the last pass, if it had no tasks. Else null. */
+  /** The snapshot of the last pass, or null if that pass had tasks. */
   #idleAt: AgentSnapshot | null = null;
-  /** The units that the last pass has started on this path. */
+  /** The assignments of the units that the last pass started on the fast path. */
   #started: readonly Assignment[] = [];
 
   constructor(options: FirstStartsOptions, providers: readonly Provider[]) {
@@ -47,7 +47,7 @@ export class FirstStarts {
     this.#idleAt = null;
   }
 
-  /** Returns the starts of all new units, or none. After them, the next pass is a complete one. */
+  /** Returns start tasks for all new units, or none if any of them needs a complete pass. */
   async tasks(
     snapshot: AgentSnapshot,
     reader: UnitFileReader,
@@ -61,7 +61,7 @@ export class FirstStarts {
     const [inputs, isStopping, texts] = await Promise.all([
       this.read(added, known),
       systemd.isStopping(),
-      // The complete pass deals with an outage of etcd.
+      // If etcd is unreachable, fall back to the complete pass, which handles outages.
       reader.unitFiles(added.map(({ hash }) => hash)).catch(() => null),
     ]);
     if (registry.snapshot() !== snapshot) return [];
@@ -80,8 +80,8 @@ export class FirstStarts {
   }
 
   /**
-   * Returns the assignments of the units that the last pass has started, if these jobs are theirs
-   * and have succeeded. Otherwise it returns none.
+   * Returns the assignments whose fast-path starts have just succeeded. Returns none if any of the
+   * ended jobs is something else.
    */
   takeFinished(snapshot: AgentSnapshot, ended: readonly JobEnd[]): readonly Assignment[] {
     const finished = this.#started.filter(

@@ -9,16 +9,18 @@ import type { Checkpoints } from './checkpoints.ts';
  */
 const lostEndMs = 3_000;
 
-/** Keeps the jobs that the agent has requested, and records their results in the checkpoints. */
+/**
+ * Tracks the systemd jobs that the agent has requested, and records their results in checkpoints.
+ */
 export class JobEnds {
-  /** See `AgentState` for these two. */
+  /** `AgentState` describes this map and the next one. */
   readonly awaited = new Map<string, AwaitedJob>();
   readonly marksAtRequest: AgentState['marksAtRequest'] = new Map();
   readonly #options: ApplierOptions;
   readonly #applier: Pick<Applier, 'couldNotStop'>;
   /** Jobs that have ended since the last complete pass. */
   readonly #ended: JobEnd[] = [];
-  /** These ends are in the checkpoints already. A failed pass leaves them in `#ended`. */
+  /** The job results that are already in the checkpoints. A failed pass leaves them in `#ended`. */
   readonly #recorded = new WeakSet<JobEnd>();
 
   constructor(options: ApplierOptions, applier: Pick<Applier, 'couldNotStop'>) {
@@ -30,14 +32,14 @@ export class JobEnds {
     this.#ended.push(end);
   }
 
-  /** Returns a copy of the ends that no pass has dealt with. */
+  /** Returns the finished jobs that no pass has handled yet. */
   list(): readonly JobEnd[] {
     return [...this.#ended];
   }
 
   /**
-   * Returns the ends whose effect a list of units shows. A job that ended while the list was on its
-   * way is among them if it was requested before, and the list does not have it any more.
+   * Returns the finished jobs whose effect is visible in a list of units. A job that ended while
+   * the list was being fetched is included if the agent awaits it and the list no longer shows it.
    * @param before - the result of `list` when the list of units was requested
    */
   shownIn(loaded: ReadonlyMap<string, LoadedUnit>, before: readonly JobEnd[]): readonly JobEnd[] {
@@ -47,12 +49,12 @@ export class JobEnds {
     return firstLate < 0 ? this.list() : this.#ended.slice(0, firstLate);
   }
 
-  /** @param handled - a result of `shownIn` */
+  /** Drops the finished jobs that `shownIn` has returned, once a pass has handled them. */
   remove(handled: readonly JobEnd[]): void {
     this.#ended.splice(0, handled.length);
   }
 
-  /** Records each end only once. */
+  /** Writes the results of the jobs into their checkpoints, skipping those already recorded. */
   async record(ended: readonly JobEnd[], checkpoints: Checkpoints): Promise<void> {
     for (const end of ended) {
       if (this.#recorded.has(end)) continue;
@@ -61,7 +63,7 @@ export class JobEnds {
     }
   }
 
-  /** Records the jobs that have disappeared without a signal. */
+  /** Records as done the jobs that have disappeared without a signal from systemd. */
   async recordLost(
     loaded: ReadonlyMap<string, LoadedUnit>,
     checkpoints: Checkpoints,
@@ -87,15 +89,16 @@ export class JobEnds {
       this.#applier.couldNotStop(unit, awaited.revision, result);
     }
     const checkpoint = checkpoints.get(unit);
-    // The start may have been refused because the machine had no lease then. The mark makes the
-    // agent start the unit again.
+    // The start may have been refused because the machine had no lease then. Marking the unit as
+    // fenced makes the agent start it again.
     const mayBeRefused = result === 'dependency' && checkpoint?.desiredState === 'launched';
     if (mayBeRefused) {
       await systemd.markFenced([unit]).catch((err: unknown) => {
         log.warn({ err, unit }, 'cannot record that the unit has to be started again');
       });
     }
-    // A canceled start keeps the mark: the lease may have been lost while the unit was starting.
+    // After a canceled start the unit stays marked as fenced: the lease may have been lost
+    // meanwhile.
     else if ((type === 'start' || type === 'restart') && result !== 'canceled') {
       // If the unit was fenced again since the start was requested, the newer mark stays.
       const mark = this.marksAtRequest.get(unit);

@@ -6,15 +6,15 @@ import type { Bond, Drain } from '../decide/leave.ts';
 import { readContent } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
-/** A copy whose file cannot be read now is taken to have this `DrainSec=`. */
+/** The `DrainSec=` that is assumed for a unit whose assigned or running file cannot be read. */
 const unreadDrainMs = 10_000;
-/** A service of which nothing is known may have routes, and so gets their default. */
+/** A service with no known file may have routes, so it gets the default drain time of routes. */
 const unknownDrainMs = 30_000;
-/** A load balancer has this time to notice that a proxy is no longer ready. */
+/** The longest drain of a proxy, in which a load balancer must notice that it is not ready. */
 const proxyDrainMs = 10_000;
 
 export interface RoutedDrain extends Drain {
-  /** With the ports that the copy has on this machine. */
+  /** The unit's routes, with automatic ports replaced by the actual ones. */
   readonly routes: readonly Route[];
 }
 
@@ -23,12 +23,12 @@ interface Reading extends Omit<RoutedDrain, 'drainMs'> {
   readonly bonds: readonly Bond[];
 }
 
-/** Reads from the running and the next file of each unit how it is to be stopped. */
+/** Reads and caches the drain settings of units, from their running and their assigned files. */
 export class LeaveFiles {
   readonly #log: Pick<Log, 'debug'>;
-  /** hash → text. null: etcd no longer has it. */
+  /** The text of each unit file, by its hash. Null if etcd no longer has the file. */
   readonly #texts = new Map<string, string | null>();
-  /** By unit and text. */
+  /** The parsed settings, keyed by the unit's name and the file's text. */
   readonly #readings = new Map<string, Reading>();
 
   constructor(log: Pick<Log, 'debug'>) {
@@ -57,9 +57,9 @@ export class LeaveFiles {
   }
 
   /**
-   * Returns how the copy waits, by the `DrainSec=` of the next file, or else of the running one.
-   * @param adopted - the text that it has now, which may have brought routes without a restart
-   * @returns null: it never waits
+   * Returns the unit's drain settings, or null if its stop never waits. `DrainSec=` of the assigned
+   * file takes precedence over that of the running one.
+   * @param adopted - the unit's current text, which may have added routes without a restart
    */
   drain(input: UnitInput, adopted: string | null): RoutedDrain | null {
     const hashes = hashesOf(input);
@@ -102,12 +102,12 @@ export class LeaveFiles {
   }
 }
 
-/** Returns false if the file certainly lets no stop wait. It does not parse the file. */
+/** A quick test without parsing. Returns false if a stop of this unit certainly needs no drain. */
 export function mayHaveDrain(text: string): boolean {
   return /^(?:Check|DrainSec|Route|Proxy)=/m.test(text);
 }
 
-/** Returns false if the file certainly has no routes, and is no proxy. It does not parse the file. */
+/** A quick test without parsing. Returns false if the file has neither `Route=` nor `Proxy=`. */
 export function mayBeRouted(text: string): boolean {
   return /^(?:Route|Proxy)=/m.test(text);
 }

@@ -17,7 +17,7 @@ export interface LeavingOptions extends ProxyUseOptions {
 type Drains = ReadonlyMap<string, RoutedDrain>;
 
 interface RunningFiles {
-  /** Returns the text of the file with which the unit runs, from memory. null: it is not known. */
+  /** Returns the cached text of the file that the unit runs with, or null if it is not known. */
   textOf(input: UnitInput): string | null;
 }
 
@@ -26,32 +26,33 @@ interface Pass {
   /** The units that are active, and pass their check if they have one. */
   readonly serving: ReadonlySet<string>;
   readonly checkpoints: Checkpoints;
-  /** After a boot without etcd, this is the copy on disk. */
+  /** Reads unit files from etcd or, after a boot without etcd, from the cache on disk. */
   readonly texts: UnitFileReader;
 }
 
-/** The machine goes down after this time if the agent completes no pass, as when systemd hangs. */
+/** A shutdown proceeds after this time if the agent completes no pass, as when systemd hangs. */
 const firstPassMs = 10_000;
 
 /**
- * Carries out `planLeave`. It only writes `leavesUntil` into checkpoints, and holds tasks back.
- * `Publisher` reports such a copy as stopping, and the leader then takes it out of its names.
+ * Drains clients from units before they stop, as `planLeave` decides. It only writes `leavesUntil`
+ * into checkpoints and delays tasks. `Publisher` then reports the unit as stopping, and the leader
+ * removes its address from the cluster's names.
  */
 export class Leaving {
-  /** As in the last `LeavePlan`. */
+  /** The units whose drain has timed out while a proxy still had requests open to them. */
   cut: LeavePlan['cut'] = new Set();
   readonly #options: LeavingOptions;
   readonly #running: RunningFiles;
   readonly #onChange: () => void;
   readonly #files: LeaveFiles;
   readonly #proxies: ProxyUse;
-  /** null: there was no pass yet. */
+  /** The data of the last pass, or null before the first one. */
   #last: Pass | null = null;
-  /** Boot-clock ms at which the machine may go down. null: it stays up. */
+  /** When the machine may shut down, in ms on the boot clock. Null if no shutdown is planned. */
   #downAt: number | null = null;
-  /** Ends the wait for the next deadline. null: no copy waits. */
+  /** Cancels the timer for the next drain deadline. Null if no unit is draining. */
   #timer: AbortController | null = null;
-  /** The last pass has changed a checkpoint. */
+  /** Whether the last pass has changed a drain deadline in a checkpoint. */
   #hasRecorded = false;
 
   /** @param onChange - called when a pass is due */
@@ -63,7 +64,7 @@ export class Leaving {
     this.#proxies = new ProxyUse(options, onChange);
   }
 
-  /** Follows the addresses until the returned function is called. */
+  /** Watches the address records until the returned function is called. */
   watch(): () => void {
     const unsubscribe = this.#options.addresses?.onChange(() => {
       if (!this.isIdle()) this.#onChange();
@@ -75,14 +76,14 @@ export class Leaving {
     };
   }
 
-  /** Returns whether nothing is leaving, and the last pass has published all that has returned. */
+  /** Returns whether no unit is draining, and the end of each earlier drain has been published. */
   isIdle(): boolean {
     return this.#timer === null && this.#downAt === null && !this.#hasRecorded;
   }
 
   /**
-   * Takes all copies out of their names, until `staysUp` is called.
-   * @returns whether their clients have left. The caller asks again until they have.
+   * Starts to drain all units for a shutdown, until `staysUp` cancels that. Returns whether their
+   * clients have left. The caller polls this until they have.
    */
   mayGoDown(): boolean {
     const now = this.#options.clock.monotonic();
@@ -129,8 +130,8 @@ export class Leaving {
   }
 
   /**
-   * The watch of the addresses may be behind that of the assignments, as after an outage of etcd.
-   * So a copy counts as the only one that is up only if the addresses are as new as the order.
+   * Plans the drains. The watch of addresses may lag, as after an outage of etcd. So a copy skips
+   * its drain for being the only one up only if the addresses are as new as the assignments.
    */
   async #plan(
     tasks: readonly UnitTask[],
@@ -155,7 +156,7 @@ export class Leaving {
     const alone = [...drains.keys()].filter((unit) => !standing(unit).isOtherUp);
     const cautious = planWith(alone);
     if (!alone.some((unit) => cautious.leaving.has(unit))) return cautious;
-    // The answer can take seconds, which must not shorten a wait that has not begun yet.
+    // Plan again after this query, so that its duration does not shorten a drain that begins now.
     return planWith((await addresses?.isAsNewAs(registry.snapshot().revision)) ? [] : alone);
   }
 
@@ -167,7 +168,9 @@ export class Leaving {
     this.#proxies.follow(new Map(waiting.map(([unit, { routes }]) => [unit, routes])));
   }
 
-  /** Returns the copies that may have to wait. It reads as few files as it can. */
+  /**
+   * Returns the drain settings of the units that may have clients, reading as few files as it can.
+   */
   async #readDrains(tasks: readonly UnitTask[], { inputs, texts }: Pass): Promise<Drains> {
     const { addresses, clock } = this.#options;
     if (addresses === undefined) return new Map();
@@ -189,7 +192,7 @@ export class Leaving {
     );
   }
 
-  /** Tells without a read whether the running file may let a stop wait. */
+  /** Returns whether the unit's running file may require a drain, without reading from etcd. */
   #mayDrain(input: UnitInput): boolean {
     const { addresses } = this.#options;
     if (addresses === undefined) return false;

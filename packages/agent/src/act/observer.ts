@@ -4,7 +4,7 @@ import type { JobType } from '../decide/unit-task.ts';
 /** Counts what the agent does, for metrics. Must not throw. */
 export interface AgentObserver {
   readonly passed: (pass: PassEnd) => void;
-  /** Called after each task. `none`: the task only changed files and checkpoints. */
+  /** Called after each task. `job` is `none` if the task only changed files and checkpoints. */
   readonly taskEnded: (job: JobType | 'none', result: 'done' | 'failed') => void;
   readonly probed: (type: Probe['type'], result: ProbeResult['type']) => void;
 }

@@ -7,14 +7,14 @@ import type { Standing } from '../decide/leave.ts';
 
 type Records = ReadonlyMap<string, Address>;
 
-/** Tells from the watch of `address/` whether names lead to the copies of this machine. */
+/** Watches the `address/` records to tell whether cluster names resolve to this machine's units. */
 export class OwnAddresses {
   readonly #machine: string;
   readonly #watched: WatchedRecords<Address>;
   readonly #clock: Clock;
-  /** unit → `Standing.outSince`. For a unit that is missing, the time counts from the question. */
+  /** When each unit's address was withdrawn. For a unit not in here, the first query sets it. */
   readonly #outSince = new Map<string, number | null>();
-  /** For each state of the records: `sharedName` → the copies that are up. */
+  /** Caches up to two live addresses for each `sharedName`, per version of the records. */
   readonly #upByName = new WeakMap<Records, ReadonlyMap<string, readonly Address[]>>();
   readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteCopy[]>>();
 
@@ -24,7 +24,7 @@ export class OwnAddresses {
     this.#clock = clock;
   }
 
-  /** Starts the watch. From then on it is noted when a copy leaves its name. */
+  /** Starts the watch, which also records the time at which each unit's address is withdrawn. */
   onChange(listener: () => void): Unsubscribe {
     return this.#watched.onChange(() => {
       for (const unit of this.#outSince.keys()) this.#note(unit);
@@ -32,24 +32,24 @@ export class OwnAddresses {
     });
   }
 
-  /** Returns whether a name leads to the copy because it is up. false if that is not known. */
+  /** Returns whether the unit's address is published as up. False if that is not known. */
   isListed(unit: string): boolean {
     return this.#records()?.get(`${unit}/${this.#machine}`)?.isUp === true;
   }
 
-  /** Returns whether the copy has an address, up or not. false if that is not known. */
+  /** Returns whether the unit has an address record, up or not. False if that is not known. */
   hasAddress(unit: string): boolean {
     return this.#records()?.has(`${unit}/${this.#machine}`) === true;
   }
 
-  /** Returns whether no proxy that follows the addresses takes the copy. false if that is not known. */
+  /** Returns whether up-to-date proxies no longer route to the unit. False if that is not known. */
   isOutOfTables(unit: string): boolean {
     const records = this.#records();
     const address = records?.get(`${unit}/${this.#machine}`);
     return records !== null && address?.isUp !== true && address?.isFailing !== true;
   }
 
-  /** Returns whether proxies hold the requests of one of these routes. false if that is not known. */
+  /** Returns whether one of the routes has no backend, so that proxies queue its requests. */
   holdsRequests(routes: readonly Route[]): boolean {
     const records = this.#records();
     if (records === null) return false;
@@ -71,14 +71,14 @@ export class OwnAddresses {
     }
   }
 
-  /** Follows the listed ones of these units from now on, and forgets all units that are not given. */
+  /** Tracks those of the serving units whose address is published, and forgets all other units. */
   follow(serving: ReadonlySet<string>): void {
     for (const unit of this.#outSince.keys()) if (!serving.has(unit)) this.#outSince.delete(unit);
     if (this.#records()?.size === 0) return;
     for (const unit of serving) if (this.isListed(unit)) this.#note(unit);
   }
 
-  /** The answer is as old as the records: see `isAsNewAs`. */
+  /** Returns whether names still resolve to the unit. The records may be stale: see `isAsNewAs`. */
   standing(unit: string): Omit<Standing, 'isServing'> {
     const records = this.#records();
     if (records === null) return unknownStanding;
@@ -102,7 +102,7 @@ export class OwnAddresses {
     for (const address of records.values()) {
       if (!address.isUp) continue;
       const name = sharedName(address.unit);
-      // Of two copies, at least one is not the copy in question.
+      // Two addresses are enough to tell whether a copy other than a given one is up.
       byName.set(name, [address, ...(byName.get(name) ?? []).slice(0, 1)]);
     }
     this.#upByName.set(records, byName);
@@ -119,7 +119,9 @@ export class OwnAddresses {
   }
 }
 
-/** Returns a key that is the same for all copies that stand in for each other. */
+/**
+ * Returns a key that is the same for all interchangeable copies, such as a template's instances.
+ */
 function sharedName(unit: string): string {
   return networkNames(unit)?.group ?? unit;
 }

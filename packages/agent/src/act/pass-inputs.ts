@@ -26,16 +26,16 @@ export function byName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
   return named;
 }
 
-/** Collects the inputs of units. One that has not changed is the same object as in the last call. */
+/** Builds each unit's `UnitInput`. An unchanged input is the same object as in the last call. */
 export class UnitInputs {
   #marks: ReadonlyMap<string, RunMark | null> = new Map();
   #previous = new Map<string, UnitInput>();
-  /** In the last call of `read`, a unit has come, has gone or had a new assignment. */
+  /** Whether the last `read` found a unit that was added, removed or assigned anew. */
   hasNewAssignments = false;
 
   readonly #excerptOf: (hash: string) => string | undefined;
 
-  /** @param excerptOf - as for `compareWithRestored` */
+  /** @param excerptOf - returns `Kept.excerpt` for the hash of a unit file */
   constructor(excerptOf: (hash: string) => string | undefined = () => undefined) {
     this.#excerptOf = excerptOf;
   }
@@ -52,14 +52,17 @@ export class UnitInputs {
     systemd: Pick<Systemd, 'runMark'>,
   ): Promise<void> {
     const marks = new Map<string, RunMark | null>();
-    // A kept job may get its assignment during the pass. Adopted without its mark, it would run again.
+    // A kept job may be assigned during the pass. If it were adopted without its mark, it would
+    // rerun.
     const units = keepsUnits === true ? [...assignments, ...checkpoints.all()] : assignments;
     for (const { unit, run } of units)
       if (run !== undefined && !marks.has(unit)) marks.set(unit, await systemd.runMark(unit));
     this.#marks = marks;
   }
 
-  /** Returns what is known of each unit that is assigned here or has left something here, sorted. */
+  /**
+   * Returns the inputs of all units with an assignment, checkpoint or file here, sorted by name.
+   */
   read(
     snapshot: AgentSnapshot,
     listed: ReadonlyMap<string, LoadedUnit>,

@@ -4,15 +4,15 @@ import type { ProxyStanding } from '../decide/leave.ts';
 import type { OwnAddresses } from './own-addresses.ts';
 
 export interface ProxyUseOptions {
-  /** Absent: no stop waits for clients. */
+  /** Without the addresses, no stop waits for clients. */
   readonly addresses?: OwnAddresses;
-  /** Absent: no proxy is taken to use any port. */
+  /** Without this registry, no proxy is assumed to use any port. */
   readonly proxies?: Pick<ProxyRegistry, 'portsInUse'>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** The times are boot-clock ms. */
+/** What is known about the proxies' use of one draining unit. Times are ms on the boot clock. */
 interface Wait {
   routes: readonly Route[];
   /** When etcd last said that no proxy uses the copy. */
@@ -23,7 +23,7 @@ interface Wait {
 const pollMs = 200;
 const answerLastsMs = 1000;
 
-/** Asks etcd whether proxies still use the copies that are leaving. It rests while there are none. */
+/** Polls etcd for whether proxies still use the draining units. It is idle while there are none. */
 export class ProxyUse {
   readonly #options: ProxyUseOptions;
   readonly #onChange: () => void;
@@ -35,7 +35,7 @@ export class ProxyUse {
     this.#onChange = onChange;
   }
 
-  /** Asks about these units from now on, and forgets all others. */
+  /** Sets the units to poll for, with their routes, and forgets all others. */
   follow(leaving: ReadonlyMap<string, readonly Route[]>): void {
     for (const unit of this.#waits.keys()) if (!leaving.has(unit)) this.#waits.delete(unit);
     for (const [unit, routes] of leaving) {
@@ -61,7 +61,7 @@ export class ProxyUse {
 
   async #poll(signal: AbortSignal): Promise<void> {
     for (;;) {
-      // An address that the leader is just writing for a copy reaches the proxies in this pause.
+      // The pause lets an address that the leader is just writing reach the proxies first.
       const waits = [...this.#waits];
       await this.#options.clock.sleep(pollMs, signal);
       if (signal.aborted) return;
@@ -69,7 +69,7 @@ export class ProxyUse {
     }
   }
 
-  /** A proxy may still take up a copy that is in its address, so only a later answer counts. */
+  /** Polls once. A unit counts as unused only if its address was withdrawn before the query. */
   async #ask(waits: readonly (readonly [string, Wait])[]): Promise<void> {
     const { addresses, clock } = this.#options;
     const out = new Set(waits.flatMap(([unit]) => (this.#isOut(unit) ? unit : [])));
@@ -86,7 +86,7 @@ export class ProxyUse {
     }
   }
 
-  /** @returns null: that is not known */
+  /** Returns this machine's ports that proxies still use, or null if etcd cannot be read. */
   async #portsInUse(): Promise<ReadonlySet<number> | null> {
     try {
       return (await this.#options.proxies?.portsInUse()) ?? new Set();

@@ -1,16 +1,19 @@
 import type { Assignment, Revision } from '@muster/core';
 import type { UnitFileReader } from '../decide/unit-task.ts';
 
-/** With more files, one round trip does not matter. */
+/** With more new files than this, prefetching is skipped, because one round trip hardly matters. */
 const maxFiles = 20;
 
-/** Reads the files of new assignments from etcd while the agent waits for systemd's list. */
+/**
+ * Prefetches the files of new assignments from etcd while the agent waits for systemd's unit list.
+ */
 export class ReadAhead {
   #newest: Revision = 0;
 
   /**
-   * Begins to read. @returns a reader that uses the answer, for this pass only
-   * @param files - unit → hash of its file on disk
+   * Starts the prefetch, and returns a reader that uses its result. The reader is for this pass
+   * only.
+   * @param files - the hash of each unit's file on disk
    */
   begin(
     assignments: readonly Assignment[],

@@ -5,10 +5,9 @@ import { isCheckRestartOpen, isStartRequested } from '../decide/requested-start.
 import { byName } from './pass-inputs.ts';
 
 /**
- * Reads the units again that are to be started and seem to be up. The list of all units can be too
- * old to show that a unit is stopping, and the request would then be lost. For the same reason
- * it reads the present run of units whose unhealthy run is to be restarted, or whose restart is
- * pending.
+ * Asks systemd again about units that should be started but seem to be up. The list of all units
+ * may be too stale to show that one is stopping, and its start would then be lost. Also reads the
+ * current invocation id of units with a pending restart, or with a restart for being unhealthy.
  */
 export async function recheckStarts(
   all: readonly UnitInput[],
@@ -39,7 +38,7 @@ async function withRuns(
 }
 
 function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {
-  // A pending start has been carried out if the unit was up since, even if it has ended by now.
+  // A pending start counts as done if the unit has been up since, even if it has ended by now.
   if (checkpoint?.pending === 'start') return false;
   return isStartRequested(assignment, checkpoint) && isUp(loaded);
 }

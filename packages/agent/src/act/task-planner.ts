@@ -10,7 +10,7 @@ import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 export class TaskPlanner {
   readonly #applier: Pick<Applier, 'isDelayed'>;
   readonly #comparison: Pick<FileComparison, 'compare'>;
-  /** input → the function that had no task for it */
+  /** The inputs of active units that needed no task, each with the planner that decided so. */
   readonly #steady = new WeakMap<UnitInput, typeof planUnit>();
 
   constructor(applier: Pick<Applier, 'isDelayed'>, comparison: Pick<FileComparison, 'compare'>) {
@@ -31,7 +31,7 @@ export class TaskPlanner {
       if (compared === null || this.#applier.isDelayed(unit, revision)) continue;
       const task = plan(compared, facts);
       const isActive = loaded?.activeState === 'active' && loaded.job === null;
-      // The assignment of a finished job is newer than those of the units that require it.
+      // Marks go first: a finished job's assignment is newer than those of the units that need it.
       if (task !== null) found.push({ task, revision: task.mark === undefined ? revision : 0 });
       else if (isOrdinary && isActive) this.#steady.set(input, plan);
     }

@@ -1,25 +1,25 @@
 import type { Check, CheckFault, CheckState, CheckTally } from '@muster/core';
 
-/** The results of the probes of one run. Times are boot-clock ms. */
+/** The accumulated probe results for one run of a service. Times are ms on the boot clock. */
 export interface Count extends CheckTally {
   /**
-   * How many probes in a row have contradicted `status`, or have failed an outdated check. While the
-   * run is pending: how many faults its state has shown.
+   * How many probes in a row have contradicted `status`, or have failed an outdated check. While
+   * the check is pending, it counts the different faults that were published instead.
    */
   readonly streak: number;
-  /** When the first pass of the streak ended. */
+  /** When the first successful probe of the streak ended. */
   readonly streakSince: number;
 }
 
 const failuresToFail = 3;
 const passesToPass = 2;
 
-/** Each fault that a pending state shows costs a write to etcd. */
+/** Limits the faults published while a check is pending, because each costs a write to etcd. */
 const maxPendingFaults = 3;
 
 /**
- * The hold of a copy halves each time it has been up this long. That takes longer than it saves,
- * so no pattern of flapping changes the state more than 40 times in an hour.
+ * `holdMs`, the time for which a failed copy must pass before it counts as healthy, halves each
+ * time it stays up this long. So no pattern of flapping changes the state over 40 times an hour.
  */
 const calmMs = 10 * 60_000;
 const firstHoldMs = 10_000;
@@ -31,17 +31,17 @@ export function resumed(tally: CheckTally): Count {
   return { ...tally, ...noStreak };
 }
 
-/** Returns the count of a run that has just become active. */
+/** Returns the tally of a run that has just become active, and has not been probed yet. */
 export function begun(now: number): Count {
   return resumed({ state: { status: 'pending', hasPassed: false }, since: now, holdMs: 0 });
 }
 
-/** Returns the count of a run that is taken to be up until probes show otherwise. */
+/** Returns the tally of a run that is assumed to be healthy until probes show otherwise. */
 export function trusted(now: number): Count {
   return resumed({ state: { status: 'passing', hasPassed: true }, since: now, holdMs: 0 });
 }
 
-/** Keeps the status until a changed check has a result. A run that is still pending just goes on. */
+/** Marks the status as outdated until a changed check has a result. A pending one is unaffected. */
 export function outdated(count: Count): Count {
   if (count.state.status === 'pending') return count;
   return resumed({ state: { ...count.state, isOutdated: true }, since: count.since, holdMs: 0 });
@@ -55,7 +55,7 @@ export function afterPass(count: Count, now: number): Count {
   const streakSince = streak === 1 ? now : count.streakSince;
   if (streak < passesToPass || now - streakSince < count.holdMs)
     return { ...count, streak, streakSince };
-  // A slow start is no illness from which the copy could relapse.
+  // A copy that was only slow to start has never been healthy, so it gets no penalty for flapping.
   const next = Math.min(longestHoldMs, Math.max(firstHoldMs, count.holdMs * 2));
   return { ...trusted(now), holdMs: hasPassed ? next : 0 };
 }
@@ -88,9 +88,9 @@ const unmade: CheckFault = {
 };
 
 /**
- * A probe that the machine could not make changes nothing. But a start or a change waits for the
- * first result of a check, so that check fails when `CheckStartSec=` has passed without any.
- * @param voidMs - the time since the first of the probes in a row that could not be made
+ * Handles a probe that the machine could not make. That changes nothing, except that a check which
+ * has had no result for `CheckStartSec=` fails, because a start or a rolling change waits for it.
+ * @param voidMs - for how long no probe could be made
  */
 export function afterVoid(count: Count, check: Check, voidMs: number, now: number): Count {
   const { status, isOutdated, hasPassed } = count.state;
@@ -98,7 +98,7 @@ export function afterVoid(count: Count, check: Check, voidMs: number, now: numbe
   return resumed({ state: { status: 'failing', hasPassed, fault: unmade }, since: now, holdMs: 0 });
 }
 
-/** Boot-clock ms at which a probe began and ended. */
+/** When a probe began and ended, in ms on the boot clock. */
 interface Span {
   readonly began: number;
   readonly ended: number;
@@ -109,7 +109,7 @@ export function nextProbeAt(count: Count, check: Check, { began, ended }: Span):
   const { type } = check.probe;
   const isPending = count.state.status === 'pending';
   if (type === 'container') {
-    // All containers are asked at the same moments, so that they share one `podman ps`.
+    // All containers are probed at the same moments, so that they share one `podman ps`.
     const stepMs = isPending ? 1_000 : 5_000;
     return (Math.floor(ended / stepMs) + 1) * stepMs;
   }
@@ -119,14 +119,14 @@ export function nextProbeAt(count: Count, check: Check, { began, ended }: Span):
   return isHurried ? began + 500 : ended + check.intervalMs;
 }
 
-/** Returns the time limit of a probe. A long one must not carry a start far past `CheckStartSec=`. */
+/** Returns a probe's timeout, shortened so that a start does not run far past `CheckStartSec=`. */
 export function timeoutOf({ state, since }: Count, check: Check, now: number): number {
   if (state.status !== 'pending') return check.timeoutMs;
   const leftMs = Math.ceil((since + check.startMs - now) / 1_000) * 1_000;
   return Math.min(check.timeoutMs, Math.max(2_000, leftMs));
 }
 
-/** Returns what is published of podman's verdict on a container without `Check=`. */
+/** Returns the state to publish for podman's own health check. Only failures are published. */
 export function advisory(state: CheckState): CheckState | undefined {
   return state.status === 'failing' ? { ...state, isAdvisory: true } : undefined;
 }

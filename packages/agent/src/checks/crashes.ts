@@ -1,14 +1,14 @@
 import { activityOf, isActive } from '@muster/core';
 import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
 
-/** The facts that a pass has about a launched service that may have crashed. Times are boot-clock ms. */
+/** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
 export interface Look {
   readonly loaded: LoadedUnit | null;
-  /** null: systemd was not asked, because the unit has not changed. */
+  /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
   readonly run: UnitRun | null;
-  /** The result of a start job that has failed since the last look. Else null. */
+  /** The result of a start job that has failed since the last observation, or null. */
   readonly failedStart: string | null;
-  /** When muster last requested a start. null: it is not known. */
+  /** When muster last requested a start, or null if that is not known. */
   readonly requestedAt: number | null;
   readonly now: number;
 }
@@ -19,21 +19,21 @@ export function isGone({ active }: RunNote, { loaded, run }: Look): boolean {
   return !isActive(loaded) || (run?.invocationId ?? active.invocationId) !== active.invocationId;
 }
 
-/** Returns the run whose end systemd still shows, unless that end is known already. */
+/** Returns the ended run that systemd still shows, or null if its end is already recorded. */
 export function shownEnd(note: RunNote, { loaded, run }: Look): UnitRun | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
   const activity = activityOf(loaded);
   // A service whose main process has ended is stopped without a job.
   const isEnding = activity === 'stopping' && loaded.job === null;
   if (!isEnding && activity !== 'restarting' && activity !== 'failed') return null;
-  // Otherwise systemd may have begun the next run since the units were listed.
+  // A different run with the result `success` may just have begun since the units were listed.
   const isOver = run.result !== 'success' || run.invocationId === note.active?.invocationId;
   return isOver ? run : null;
 }
 
 /**
- * Returns the crashes since the last look, the earliest first. Pure.
- * @param times - null: systemd has unloaded the service
+ * Returns the crashes since the last observation, the earliest first. Pure.
+ * @param times - null if systemd has unloaded the service
  * @param mayEndQuietly - whether the service can become inactive by itself, without a restart
  */
 export function crashesIn(
@@ -55,7 +55,7 @@ export function crashesIn(
       crashes.push({ invocationId: active.invocationId, result, ranMs: upMs, upMs });
   }
   const isFirst = (times?.restarts ?? 0) === 0;
-  // A run that began before the last order may have had another file.
+  // A run that began before the last requested start may have used another unit file.
   const isOlder =
     shown?.invocationId !== active?.invocationId &&
     (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
@@ -81,12 +81,12 @@ function crashOf(
   return { ...how, ranMs: span(mainStartedAt, end), upMs: span(activeAt, end) };
 }
 
-/** It is at least 1, because an `upMs` of 0 says that the start has failed. */
+/** Returns a duration of at least 1 ms, because an `upMs` of 0 means that the start has failed. */
 function span(from: number, to: number): number {
   return Math.max(1, Math.round(to - from));
 }
 
-/** Returns whether a later crash tells the leader as much as an earlier one. */
+/** Returns whether a later crash came after at least as much run time as an earlier one. */
 export function isAsTelling(later: Crash, earlier: Crash): boolean {
   return (later.upMs || later.ranMs) >= (earlier.upMs || earlier.ranMs);
 }

@@ -24,7 +24,7 @@ export class MountedFiles {
     this.#onChange = onChange;
   }
 
-  /** Returns the part of the note of a run that has just become active. A job gets none. */
+  /** Records the inodes of the mounts of a service that has just become active. Jobs get none. */
   async identify({ unit, assignment }: UnitInput, text: string | null): Promise<Mounted> {
     const { unitHost } = this.#options;
     if (unitHost === undefined || text === null || !mayHaveTrees(text)) return {};
@@ -32,7 +32,7 @@ export class MountedFiles {
     const { sources, destinations } = mountedPaths(unit, text, this.#options);
     const identities = async (paths: readonly string[]): Promise<[string, string][]> => {
       const found = await Promise.all(paths.map((path) => unitHost.identityOf(path)));
-      // A path that cannot be read now is not watched, because any later answer would look like a change.
+      // Skip a path that cannot be read now, because any later result would look like a change.
       return paths.flatMap((path, i) => (found[i] == null ? [] : [[path, found[i]]]));
     };
     // A mount point that musterd cannot see, as below `PrivateTmp=`, is not watched either.
@@ -43,7 +43,10 @@ export class MountedFiles {
     };
   }
 
-  /** Returns null while the unit has another order, because a problem would count as its answer. */
+  /**
+   * Returns the problem of a service that has lost its mounts. Returns null while an assignment is
+   * not yet carried out, because a problem would be taken for that assignment's result.
+   */
   async problemOf(
     input: UnitInput,
     { mounted, destinations = {} }: Mounted,

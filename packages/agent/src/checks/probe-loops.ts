@@ -13,7 +13,7 @@ export interface ProbeOptions {
   readonly observer?: Pick<AgentObserver, 'probed'>;
 }
 
-/** The check of one run. The loop that probes the run keeps `count` up to date. */
+/** The health check of one run of a service. Its probe loop keeps `count` up to date. */
 export interface ProbedRun {
   readonly unit: string;
   checked: Checked;
@@ -23,13 +23,13 @@ export interface ProbedRun {
 const maxProbes = 64;
 const maxCommands = 4;
 
-/** During a probe, a timer is set this often. If it is late by `stallMs`, musterd has stalled. */
+/** A timer ticks this often during a probe. If it is `stallMs` late, musterd itself has stalled. */
 const beatMs = 250;
 const stallMs = 500;
 
 const warnEveryMs = 10 * 60_000;
 
-/** Probes runs, each in a loop of its own, which needs neither etcd nor a pass of the agent. */
+/** Runs one probe loop for each checked service, independently of etcd and the agent's passes. */
 export class ProbeLoops {
   readonly #options: ProbeOptions;
   readonly #onChange: () => void;
@@ -92,14 +92,16 @@ export class ProbeLoops {
     }
   }
 
-  /** Containers need no slot, because they share one question to podman. */
+  /** Limits concurrent probes. Container probes are exempt, because they share one `podman ps`. */
   #inTurn<T>(type: string, work: () => Promise<T>): Promise<T> {
     if (type === 'container') return work();
     if (type === 'exec') return this.#commands.run(() => this.#probes.run(work));
     return this.#probes.run(work);
   }
 
-  /** After a stall, the time limit may run out before an answer that has long arrived is read. */
+  /**
+   * Makes one probe. A timeout is discarded if musterd stalled: the response may have been in time.
+   */
   async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
     const { check, text, route } = checked;

@@ -3,7 +3,7 @@ import type { Check, Log, ProbeRequest } from '@muster/core';
 import { checkMarkedText, readMark } from '@muster/core/confinement';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
-/** A check, with the text of the file that has it. */
+/** A service's health check, with the text of the unit file that defines it. */
 export interface Checked extends Pick<ProbeRequest, 'route'> {
   readonly check: Check;
   readonly text: string;
@@ -24,12 +24,12 @@ const healthCommand: Check = {
 
 export interface ServiceFile {
   readonly hash: string;
-  /** null: etcd no longer has it. */
+  /** Null if etcd no longer has the file. */
   readonly text: string | null;
   readonly checked: Checked | null;
 }
 
-/** Keeps the unit files that the states of this machine's services are about. */
+/** Caches the unit file that each service of this machine runs with, and its health check. */
 export class ServiceFiles {
   readonly #log: Pick<Log, 'debug'>;
   readonly #files = new Map<string, ServiceFile>();
@@ -64,7 +64,7 @@ export class ServiceFiles {
     }
   }
 
-  /** Returns whether it is not known yet if a service that systemd has loaded has a check. */
+  /** Returns whether the unit is a loaded service whose file has not been read yet. */
   isMissing(input: UnitInput): boolean {
     const isService = input.loaded !== null && input.unit.endsWith('.service');
     return isService && hashOf(input) !== '' && this.get(input) === null;
@@ -78,7 +78,7 @@ function hashOf({ checkpoint, assignment }: UnitInput): string {
 }
 
 function checkIn(unit: string, text: string): Checked | null {
-  // A text that is refused must not get its command run because a unit of its name is active.
+  // Never run the check command of an invalid confined unit, even if a unit of its name is active.
   if (readMark(text) !== null && checkMarkedText(unit, text).length > 0) return null;
   if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
     const { check, routes } = factsOf(unit, text).requirements;

@@ -19,26 +19,28 @@ export interface HealthOptions extends ProbeOptions, FileOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
-/** The part of a state that comes from here. */
+/** The fields of a unit's state that `UnitHealth` provides. */
 export type Health = Pick<StateReport, 'check' | 'crash'>;
 
-/** The facts that a pass has besides the inputs. */
+/** What `UnitHealth` needs from a pass, besides the units' inputs. */
 export interface HealthEvents {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
   readonly awaited: Pick<ReadonlySet<string>, 'has'>;
   readonly checkpoints: Pick<Checkpoints, 'noteOf' | 'note'>;
-  /** null: unit files cannot be read now. */
+  /** Null if unit files cannot be read now. */
   readonly texts: UnitFileReader | null;
 }
 
-/** A published crash gives way to a shorter one after this time, in which any leader has seen it. */
+/**
+ * After this time any leader has seen a published crash, so that of a shorter run may replace it.
+ */
 const crashStaysMs = 60_000;
 
 /**
- * Watches the runs of this machine's services: it has those with a check probed, and notices
- * crashes. What it knows is in the `RunNote` of each checkpoint, where the next musterd finds it.
+ * Monitors this machine's services: it runs their health checks and detects crashes. Its findings
+ * are stored in the `RunNote` of each checkpoint, where the next musterd finds them.
  */
 export class UnitHealth {
   readonly #options: HealthOptions;
@@ -58,17 +60,21 @@ export class UnitHealth {
     this.#mounted = new MountedFiles(options, onChange);
   }
 
-  /** Call this before `look`. */
+  /** Reads the unit files of the services. Call this before `observe`. */
   async readFiles(inputs: readonly UnitInput[], { texts }: HealthEvents): Promise<void> {
     if (texts !== null) await this.#files.read(inputs, texts);
   }
 
-  /** Returns whether the state of a unit has to wait, because it may have a check. */
+  /**
+   * Returns whether an active service may have an unread check, so its state cannot be published.
+   */
   isUnknown(input: UnitInput): boolean {
     return isActive(input.loaded) && this.#files.isMissing(input);
   }
 
-  /** Returns the file with which a service runs. null: it is not known, or the unit is no service. */
+  /**
+   * Returns the file that a service runs with, or null if it is unknown or the unit is no service.
+   */
   textOf(input: UnitInput): string | null {
     return this.#files.get(input)?.text ?? null;
   }
@@ -77,7 +83,7 @@ export class UnitHealth {
     return this.#files.get(input)?.checked != null;
   }
 
-  /** Call this before tasks are carried out. A probe could start a unit again through its socket. */
+  /** Stops probing units that are about to stop, since a probe could activate them by socket. */
   beforeTasks(tasks: readonly UnitTask[]): void {
     for (const { unit, job } of tasks) {
       if (job === 'stop' || job === 'restart') this.#loops.stop(unit);
@@ -85,7 +91,7 @@ export class UnitHealth {
     }
   }
 
-  /** Call this when etcd has a state. */
+  /** Call this when a unit's state has been written to etcd. */
   published({ crash }: Health): void {
     if (crash !== undefined && !this.#publishedAt.has(crash))
       this.#publishedAt.set(crash, this.#options.clock.monotonic());
@@ -105,15 +111,17 @@ export class UnitHealth {
     this.#mounted.close();
   }
 
-  /** Returns the problem of a service that runs without its files, else null. Call it after `look`. */
+  /**
+   * Returns the problem of a service that has lost its mounts, or null. Call it after `observe`.
+   */
   async lostFiles(input: UnitInput, { checkpoints }: HealthEvents): Promise<Problem | null> {
     return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
   }
 
   /**
-   * Notes what has become of a service, and returns its check and its crash.
-   * @param run - null: systemd was not asked, because the unit has not changed
-   * @throws when systemd does not answer; nothing is noted then
+   * Updates the service's `RunNote`, and returns the state of its check and its last crash.
+   * @param run - null if systemd was not asked, because the unit has not changed
+   * @throws if systemd does not respond; nothing is recorded then
    */
   async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<Health> {
     const { unit, checkpoint, loaded } = input;
@@ -131,7 +139,7 @@ export class UnitHealth {
     const invocationId = isActive(loaded) ? (run?.invocationId ?? null) : null;
     const isEnding = loaded?.job === 'stop' || loaded?.job === 'restart';
     const wasSeen = note.active?.invocationId === invocationId;
-    // Until its job has ended, the active run may still be the one that the job ends.
+    // While a job is unfinished, the active run may still be the old one that the job will end.
     const isSettled = !isEnding && (!events.awaited.has(unit) || loaded?.job === null);
     if (invocationId !== null && note.active === undefined && isSettled && file !== null) {
       const mounted = await this.#mounted.identify(input, file.text);
@@ -160,7 +168,8 @@ export class UnitHealth {
       const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
       if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
         crash = later;
-      // A crash that stays is looked up once more, because the journal may have been behind.
+      // An earlier crash without a cause is looked up once more, because the journal may have
+      // lagged.
       const mayAsk =
         crash === later || (crash.invocationId !== null && !this.#askedAgain.has(crash));
       if (crash !== later) this.#askedAgain.add(crash);
@@ -198,7 +207,7 @@ export class UnitHealth {
     return note.check === undefined ? note : { ...note, check: undefined };
   }
 
-  /** @param wasSeen - this run was active in an earlier look */
+  /** Updates the check in the note. `wasSeen` says whether an earlier pass saw this run active. */
   #noteCheck(
     unit: string,
     note: RunNote,
@@ -222,7 +231,9 @@ export class UnitHealth {
   }
 }
 
-/** @param noted - what an earlier check, or an earlier musterd, has found out about this run */
+/**
+ * Returns a run's initial tally. `noted` is the result from an earlier check or musterd process.
+ */
 function firstCount(
   { key }: Checked,
   noted: (CheckTally & { key: string }) | null,

@@ -26,26 +26,26 @@ interface CredentialKeeperOptions extends HeldValuesOptions {
   readonly registry: Pick<AgentRegistry, 'unitFiles' | 'snapshot'>;
   readonly watched: WatchedRecords<Credential>;
   readonly store: Pick<CredentialRegistry, 'record'>;
-  /** Has the texts of kept units, by their hashes. */
+  /** Provides the files of units that are kept after a restore, by hash. */
   readonly kept?: { textOf(hash: string): string | undefined };
-  /** The commands of `musterctl run` keep their credentials when their units have left. */
+  /** The running commands of `musterctl run`, whose credentials stay even if their unit leaves. */
   readonly runs?: { credentials(): readonly string[]; onEnd(listener: () => void): Unsubscribe };
 }
 
 const idleMs = 24 * 3_600_000;
 
 /**
- * Gives this machine the credentials that its units name. `provide` runs before each start that the
- * agent requests. The loop keeps the files current for the starts that systemd makes by itself, and
- * removes those that no unit names. If a read fails, the files stay as they are. So do all during
- * the hold after a restore, and those of kept units.
+ * Installs the credentials that this machine's units name. `provide` runs before each start that
+ * the agent requests. The loop keeps the files current for systemd's own starts, and removes unused
+ * ones. No file changes if a read fails or during the hold after a restore, nor those of kept
+ * units.
  */
 export class CredentialKeeper {
   readonly #options: CredentialKeeperOptions;
   readonly #values: HeldValues;
   readonly #use = new CredentialUse();
   readonly #loop: ReconcileLoop;
-  /** null: the agent has not read its assignments from etcd yet. */
+  /** Null until the agent has read its assignments from etcd. */
   #units: readonly UnitInput[] | null = null;
   /** `AgentSnapshot.acceptedAt` of the store that `#units` were compared with. */
   #acceptedAt: Revision | undefined;
@@ -67,7 +67,9 @@ export class CredentialKeeper {
     });
   }
 
-  /** Resolves when the signal aborts. It waits for no server, because a pass can be cut short. */
+  /**
+   * Resolves as soon as the signal aborts, without waiting for a pass, which is safe to abandon.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const unsubscribe = this.onChange(() => this.#loop.kick());
     const forgetRuns = this.#options.runs?.onEnd(() => this.#loop.kick());
@@ -89,10 +91,10 @@ export class CredentialKeeper {
   }
 
   /**
-   * Installs the present values for a start. After a boot without etcd these are the kept ones.
+   * Installs the current values for a start or, after a boot without etcd, the saved ones.
    * @param required - the assignment's `credentialRevision`
-   * @param mayBeMade - those that the start itself may create, so that it does not wait for them
-   * @returns the `credentialRevision` that these values satisfy; 0 if it is not known
+   * @param mayBeMade - credentials that the start itself may create, which may therefore be missing
+   * @returns the `credentialRevision` that these values satisfy, or 0 if it is not known
    * @throws if the unit must not start now; the message is for the user
    */
   async provide(
@@ -112,7 +114,9 @@ export class CredentialKeeper {
     return revision;
   }
 
-  /** A secret that podman has of its own wins, and so needs neither etcd nor a server. */
+  /**
+   * Drops the secrets that podman already has from elsewhere. They take precedence over muster's.
+   */
   async #withoutSecretsOfPodman(named: CredentialNeeds): Promise<CredentialNeeds> {
     const needs: NamedCredential[] = [];
     for (const need of named) {
@@ -123,7 +127,7 @@ export class CredentialKeeper {
     return needs;
   }
 
-  /** Puts the held value where the unit looks for it. Returns whether the unit can start. */
+  /** Puts the local value where the unit looks for it. Returns whether the unit can start. */
   async #isAvailable({ name, isOptional, isPath, isSecret }: NamedCredential): Promise<boolean> {
     if (isSecret) return this.#values.linkSecret(name);
     if ((await this.#values.installed(name)) !== null || isOptional) return true;
@@ -144,7 +148,7 @@ export class CredentialKeeper {
       else if (await this.#isKept(record, this.#ofKeptUnits())) continue;
       else if (!(await this.#update(need, record, required))) isCurrent = false;
     }
-    // Several reads show one moment only if nothing has changed since.
+    // Separate reads form a consistent snapshot only if a second round gives the same records.
     if (!isCurrent || (needs.length > 1 && !isDeepStrictEqual(records, await read()))) return 0;
     return Math.max(
       0,
@@ -154,7 +158,9 @@ export class CredentialKeeper {
     );
   }
 
-  /** Returns false if that has failed, but the unit can start with what this machine has. */
+  /**
+   * Updates the local value. Returns false if that fails but the unit can start with the old one.
+   */
   async #update(need: NamedCredential, record: Credential, required: Revision): Promise<boolean> {
     try {
       await this.#values.update(record);
@@ -163,7 +169,8 @@ export class CredentialKeeper {
       const installed = await this.#values.installed(record.name);
       const isNewEnough =
         installed !== null && installed >= Math.min(record.restartRevision, required);
-      // Older servers refuse a value that is only imported. The unit then starts as it did before.
+      // Older servers refuse to send a value for `ImportCredential=`. The unit then starts without
+      // it.
       const startsAsBefore =
         need.isImported &&
         !need.isSecret &&

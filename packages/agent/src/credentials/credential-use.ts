@@ -10,12 +10,12 @@ export function credentialNeeds(unit: string, text: string): CredentialNeeds {
 
 /** Finds the credentials that the units of this machine name. It reads each unit file once. */
 export class CredentialUse {
-  /** `unit/hash` → its credentials. null: etcd no longer has the file. */
+  /** The credentials of each file, keyed by `unit/hash`. Null if etcd no longer has the file. */
   #known = new Map<string, CredentialNeeds | null>();
 
   /**
-   * @returns `assigned`: the credentials in the assigned files. `used`: their names, and those in older
-   * files with which units still run or stop; null if one of these is unknown.
+   * Returns the credentials in the assigned files as `assigned`. `used` has their names and those
+   * in older files that units still run with, or is null if one of these files is unknown.
    */
   async read(
     inputs: readonly UnitInput[],

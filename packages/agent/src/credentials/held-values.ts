@@ -2,12 +2,14 @@ import { messageOf, Mutex, StoreUnavailableError } from '@muster/core';
 import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
 import type { CredentialFiles } from './credential-files.ts';
 
-/** Gets a value and the mod revision of its record. null: it is not set. */
+/**
+ * Fetches a credential's value and the mod revision of its record. Returns null if it is not set.
+ */
 export type FetchValue = (
   name: string,
 ) => Promise<{ readonly value: Uint8Array; readonly revision: Revision } | null>;
 
-/** This serves all machines but workers, which may not read values in etcd. */
+/** Fetches values directly from etcd. Workers cannot use this, because they may not read them. */
 export function fetchFromStore(store: Pick<CredentialRegistry, 'read'>): FetchValue {
   return async (name) => {
     const found = await store.read(name);
@@ -23,17 +25,17 @@ export interface HeldValuesOptions {
 }
 
 /**
- * A server may restart, or not know of an assignment yet. Fetches that fail for less than this are
- * no problem of a unit, which would stop a rolling change.
+ * For this long, failing fetches count as an outage, since a server may be restarting or lagging.
+ * After that they become a problem of the unit, which stops a rolling change.
  */
 const patienceMs = 10_000;
-/** Retries come sooner than this. A failure after a longer pause counts as the first one. */
+/** A failure counts as the first one again after this pause, which is longer than any backoff. */
 const forgetMs = 90_000;
 
 /** Fetches values, and knows which revision of each is installed. No value stays in memory. */
 export class HeldValues {
   readonly #options: HeldValuesOptions;
-  /** null: the files have not been listed yet. */
+  /** The revision of each credential on disk, or null until the files have been listed. */
   #revisions: Map<string, Revision> | null = null;
   readonly #mutex = new Mutex();
   readonly #fetches = new Map<string, Promise<void>>();
@@ -49,14 +51,18 @@ export class HeldValues {
     return this.#inTurn(async (revisions) => [...revisions.keys()]);
   }
 
-  /** Installs the kept copy if need be. Returns its revision, 0 if unknown, or null: no file. */
+  /**
+   * Installs the saved copy if needed. Returns its revision, 0 if unknown, or null without a file.
+   */
   installed(name: string): Promise<Revision | null> {
     return this.#inTurn(async (revisions) =>
       (await this.#options.files.restore(name)) ? (revisions.get(name) ?? 0) : null,
     );
   }
 
-  /** Installs and keeps the value of this record, or a newer one. Callers share a fetch. */
+  /**
+   * Installs and saves the value of this record, or a newer one. Concurrent calls share a fetch.
+   */
   async update({ name, modRevision }: Credential): Promise<void> {
     await this.#fetches.get(name);
     if ((await this.installed(name)) === modRevision && !this.#unkept.has(name)) return;
@@ -66,7 +72,7 @@ export class HeldValues {
     await fetch;
   }
 
-  /** Makes a held value a secret of podman. Returns false if there is no such value. */
+  /** Exposes a local value as a podman secret. Returns false if there is no such value. */
   linkSecret(name: string): Promise<boolean> {
     return this.#inTurn(async (revisions) => {
       const { files } = this.#options;
@@ -82,7 +88,9 @@ export class HeldValues {
     return this.#linked.has(name);
   }
 
-  /** @param isUnused - is asked at the last moment, because a unit may have come meanwhile */
+  /**
+   * Removes a value if `isUnused`, which is called at the last moment, as a unit may have arrived.
+   */
   remove(name: string, isUnused: () => boolean): Promise<void> {
     return this.#inTurn(async (revisions) => {
       if (!revisions.has(name) || !isUnused()) return;

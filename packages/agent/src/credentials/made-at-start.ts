@@ -1,21 +1,23 @@
 import { namedCredentials, optionValues, parseUnitFile } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 
-/** The path follows a redirection or an output flag, or is the last argument of a copy. */
+/** Match shell commands that write into the credstore: by redirection, output flag or copy. */
 const writePatterns = [
   /(?:>|\s(?:-o|--?out(?:put)?)[\s=]|\btee\s)\s*["']?((?:\/run|%t)\/credstore\/\S+)/g,
   /\b(?:cp|install|ln|mv)\s[^;|&]{1,500}\s((?:\/run|%t)\/credstore\/[\w.@%-]+)["']?\s*(?:$|[;&])/g,
 ];
 
-/** The units that may create a secret. Many containers want the network, which creates none. */
+/**
+ * Matches dependencies that may create a secret. The network targets are common and create none.
+ */
 const secretHelper = /^(?!network(?:-online)?\.target$).*\.(?:service|mount|container|target)$/;
 
 /**
- * Returns the files in /run/credstore and the secrets of podman that the start of a unit may create.
- * A start that waited for one of them would wait for ever. Pure.
+ * Returns the files in /run/credstore and the podman secrets that a unit's start may itself create.
+ * The start must not wait for these, or it would wait forever. Pure.
  *
- * It is not known what another service creates. So that counts only for those without which systemd
- * or podman refuses the start: a wrong guess then cannot run a program without its secret.
+ * A dependency might create anything. That is assumed only for credentials without which systemd or
+ * podman refuses the start, so that a wrong guess cannot run a program without its secret.
  */
 export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
   const file = parseUnitFile(text);

@@ -21,8 +21,8 @@ export function checkpointBefore(
   };
   if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
     return { ...previous, ...pending };
-  // The empty hash makes systemd read the unit file again after a crash.
+  // With an empty hash, the next musterd reloads systemd after a crash.
   const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
-  // On Node 20, a spread that adds fields takes much longer.
+  // On Node 20, Object.assign is much faster than a spread that adds fields.
   return Object.assign({}, task.checkpoint, untouched, pending);
 }

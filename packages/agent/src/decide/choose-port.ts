@@ -4,7 +4,7 @@ import { readMark, sandboxLimitsIn } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPorts } from '@muster/core/routes';
 
-/** The ports of this many units that have left the machine are not given to others. */
+/** How many departed units keep their former ports reserved. */
 const maxFormer = 1_000;
 
 /** Returns the TCP ports that a unit file names, and that `Ports=auto` could choose. Pure. */
@@ -16,7 +16,7 @@ export function namedInRange(unit: string, text = ''): number[] {
     .filter((port) => isConfined || isAmong([autoPorts], port));
 }
 
-/** Returns the ports of a confined unit's project. null: the unit is not confined. Pure. */
+/** Returns the ports allowed for a confined unit's project, or null if the unit is not confined. */
 export function projectPorts(text: string): readonly PortSpan[] | null {
   const mark = readMark(text);
   return mark && sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] }).ports;
@@ -27,8 +27,8 @@ export function isAmong(spans: readonly PortSpan[], port: number): boolean {
 }
 
 /**
- * Like `choosePort`, among the few ports of a project. It begins with the highest, because people
- * name the low ones. When all have been used, it takes that of the unit that left first. Pure.
+ * Like `choosePort`, but within a project's ports. It searches from the highest, because people
+ * name the low ones. If all were used before, it reuses that of the unit that left first.
  * @param busy - includes the ports that other units have now
  */
 export function chooseProjectPort(
@@ -48,10 +48,9 @@ export function chooseProjectPort(
 }
 
 /**
- * Returns the port that the unit had last, or else the first free one from a hash of its name. A
- * proxy may still send requests to a port that another unit had, so that is not free. Pure.
- * @param remembered - unit → the port that it has or had last
- * @returns null: no port is free
+ * Returns the unit's previous port, or else the first free port from a hash of its name, or null.
+ * Other units' former ports are not free, because a proxy may still send requests there.
+ * @param remembered - the current or last port of each unit
  */
 export function choosePort(
   unit: string,
@@ -72,7 +71,7 @@ export function choosePort(
   return null;
 }
 
-/** Returns the ports of the units that have left most recently, and then the given ones. Pure. */
+/** Returns the ports to store: those of recently departed units, followed by the current ones. */
 export function portsToRemember(
   before: ReadonlyMap<string, number>,
   given: ReadonlyMap<string, number>,

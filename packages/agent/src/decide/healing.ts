@@ -18,13 +18,13 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  */
 export class Healing {
   readonly #log: Pick<Log, 'debug'>;
-  /** hash → content, for assigned units only */
+  /** The parsed options of the assigned unit files, by hash. */
   readonly #contents = new Map<string, Content>();
   /** Units that are down although their start job has ended: a `Condition…=` was not met. */
   readonly #declined = new Set<string>();
-  /** inactive unit → all units that were active together with it */
+  /** For each unit that has gone down, the units that were active just before that. */
   readonly #upBefore = new Map<string, ReadonlySet<string>>();
-  /** After a failed pass, the next one brings the same ends again. */
+  /** The job results already seen. After a failed pass, the next one passes them in again. */
   readonly #observed = new WeakSet<JobEnd>();
   #listedBefore: ReadonlyMap<string, LoadedUnit> = new Map();
 
@@ -32,7 +32,7 @@ export class Healing {
     this.#log = log;
   }
 
-  /** @param loaded - at least the units of these jobs, listed after their end */
+  /** Notes which finished starts left their unit down. `loaded` must be listed after they ended. */
   observeEnds(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     for (const end of ended) {
       if (this.#observed.has(end)) continue;
@@ -46,9 +46,7 @@ export class Healing {
     }
   }
 
-  /**
-   * Has to be called with each list of loaded units, and with the jobs that had ended before it.
-   */
+  /** Call this with each list of loaded units, and with the jobs that had ended before it. */
   observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     this.observeEnds(ended, loaded);
     const isActive = (unit: string): boolean => loaded.get(unit)?.activeState === 'active';
@@ -95,8 +93,8 @@ export class Healing {
   }
 
   /**
-   * Returns a function that says whether a unit has to be started again. Only for units that are
-   * down. It returns false if the unit file could not be read.
+   * Returns a predicate that says whether a unit that is down has to be started again. The
+   * predicate is false for a unit whose file could not be read.
    */
   rule(inputs: readonly UnitInput[]): (unit: string, hash: string) => boolean {
     let ownUnits: ReadonlyMap<string, UnitInput> | undefined;
@@ -117,9 +115,7 @@ export class Healing {
     };
   }
 
-  /**
-   * Returns whether a unit of the host was active together with this one, and was stopped since.
-   */
+  /** Returns whether the host's unit `host` was active along with `unit`, and has been stopped. */
   #wentDownWith(unit: string, host: string): boolean {
     const now = this.#listedBefore.get(host);
     if (now !== undefined && (isEnding(now) || now.activeState === 'failed')) return isEnding(now);

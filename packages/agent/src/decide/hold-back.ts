@@ -6,9 +6,9 @@ import { readDependencies } from './unit-options.ts';
 
 /** Why the task of a unit cannot be carried out yet. */
 export interface Obstacle {
-  /** null: nothing has failed so far. */
+  /** Null if the unit is merely waiting, and nothing has failed. */
   readonly error: Error | null;
-  /** The error has not been reported yet. */
+  /** Whether the error has yet to be reported. */
   readonly isNew: boolean;
 }
 
@@ -19,9 +19,9 @@ export interface SortedTasks {
 }
 
 /**
- * Holds back the tasks of units with an obstacle, and the starts of units that depend on them. A
- * stop never waits. Pure.
- * @param texts - hash → unit file
+ * Sorts tasks into ready, waiting and failed. It blocks the tasks of units with a blocker, and the
+ * starts of units that depend on them. A stop is never blocked.
+ * @param texts - the unit files, by hash
  */
 export function holdBack(
   tasks: readonly UnitTask[],
@@ -49,8 +49,8 @@ export function holdBack(
 }
 
 /**
- * systemd would refuse to start a unit that needs one without a file, such as its timer, or
- * a job with `Once=yes` that has no mark yet.
+ * Also blocks the starts that systemd would refuse because they depend on a blocked unit that has
+ * no file yet (such as a timer's service), or on a `Once=yes` job that has no mark yet.
  */
 function withDependents(
   tasks: readonly UnitTask[],
@@ -68,7 +68,7 @@ function withDependents(
   const unmarked = new Set(
     tasks.filter((task) => task.awaitsLeader === true || task.mark != null).map(({ unit }) => unit),
   );
-  // The loop also visits the entries that it adds.
+  // This loop also visits the entries that it adds, so indirect dependents are blocked too.
   for (const [missing, { error }] of obstacles) {
     if (inputs.get(missing)?.fileHash !== null && !unmarked.has(missing)) continue;
     for (const { unit, needed, wanted } of starts) {
@@ -81,14 +81,14 @@ function withDependents(
   return obstacles;
 }
 
-/** The running copy belongs to a unit that was destroyed and submitted again. */
+/** Returns whether the running copy is of a unit that has been destroyed and submitted again. */
 function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
   return isUp(loaded) && checkpoint !== null && checkpoint.incarnation !== assignment?.incarnation;
 }
 
-/** The checkpoint records the stop, but neither the new file nor an answer to the assignment. */
+/** Reduces a blocked task to its stop. The checkpoint keeps the old hash and the old revision. */
 function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
-  // The old file must not use up the permission that is meant for the new one.
+  // The old file must not use up a `Once=yes` permit that is meant for the new file.
   const mark = task.mark?.stage === 'permitted' ? undefined : task.mark;
   const checkpoint =
     task.checkpoint === null || before === null
@@ -102,7 +102,7 @@ function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
   return { ...task, job: 'stop', write: null, reload: false, checkpoint, mark };
 }
 
-/** The unit is inactive, and still has the file with which it ran. */
+/** Returns whether the unit is inactive, and still has the file that it last ran with. */
 function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boolean {
   if (assignment?.run !== undefined) return false;
   const isIntact =
@@ -112,7 +112,7 @@ function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boo
   );
 }
 
-/** Starts the old content. The new one follows when it is ready. */
+/** Reduces a blocked task to a start of the old file. The new file follows when it is ready. */
 function onlyResume(task: UnitTask): UnitTask {
   return { ...task, job: 'start', write: null, reload: false, checkpoint: null, isHealing: true };
 }

@@ -6,17 +6,17 @@ import { isUp } from './is-up.ts';
 import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /*
- * The rules for a unit that this machine had before it accepted a restored store. Its checkpoint
- * answers orders that the store may never have given. The agent either keeps the unit, and then does
- * nothing with it, or adopts it: the checkpoint is rewritten as if it were of this store.
+ * The rules for units that this machine had before it accepted a store restored from a backup.
+ * Their checkpoints may refer to assignments that this store never had. The agent either keeps such
+ * a unit, which means leaving it alone, or adopts it by rewriting its checkpoint to fit the store.
  */
 
-/** Whether the checkpoint is from before the machine accepted the store. */
+/** Returns whether the checkpoint was written before this machine accepted the restored store. */
 export function isFromBefore(checkpoint: UnitCheckpoint, snapshot: AgentSnapshot): boolean {
   return snapshot.keepsUnits === true && checkpoint.acceptedAt !== snapshot.acceptedAt;
 }
 
-/** Returns the last order, also if musterd ended before it could note that systemd had taken it. */
+/** Returns the file and state last requested of systemd, counting a job that is still pending. */
 export function lastOrder(checkpoint: UnitCheckpoint): Pick<Assignment, 'hash' | 'desiredState'> {
   const { pending, begins, hash } = checkpoint;
   if (pending !== 'start' && pending !== 'restart') return checkpoint;
@@ -25,7 +25,7 @@ export function lastOrder(checkpoint: UnitCheckpoint): Pick<Assignment, 'hash' |
 }
 
 /**
- * Adds `kept` or `adopted` to the input of a unit from before the acceptance. Pure.
+ * For a unit from before a restore, sets `kept` or `adopted` in its input.
  * @param excerptOf - returns `Kept.excerpt` for the hash of a unit file
  */
 export function compareWithRestored(
@@ -42,7 +42,7 @@ export function compareWithRestored(
   const { hash, desiredState } = lastOrder(checkpoint);
   const excerpt = excerptOf(hash);
   const kept = { desiredState, orderedAt: checkpoint.answers, acceptedAt };
-  // A released unit is reported as kept until it is adopted, because the leader then removes the release.
+  // A released unit is reported as kept until it is adopted: the leader then deletes the release.
   return {
     ...input,
     kept: excerpt === undefined ? kept : { ...kept, excerpt },
@@ -50,7 +50,7 @@ export function compareWithRestored(
   };
 }
 
-/** Whether a unit will be kept, as far as its checkpoint tells that without systemd. */
+/** Predicts from the checkpoint alone, without systemd, whether a restore will keep the unit. */
 export function wouldKeep(checkpoint: UnitCheckpoint, assignment: Assignment | null): boolean {
   return wouldBeEnded({ assignment, loaded: null }, checkpoint);
 }
@@ -60,21 +60,22 @@ function wouldBeEnded(
   { assignment, loaded, mark }: Pick<UnitInput, 'assignment' | 'loaded' | 'mark'>,
   checkpoint: UnitCheckpoint,
 ): boolean {
-  // A unit that had been taken off this machine before the restore may go on leaving.
+  // A unit that was already being removed before the restore may finish stopping.
   if (assignment === null) return checkpoint.pending !== 'stop';
   const { hash, desiredState } = lastOrder(checkpoint);
   if (!isHolder(assignment) || assignment.hash !== hash) return true;
   if (assignment.desiredState === 'loaded') return desiredState === 'launched';
   if (checkpoint.runsWith !== undefined && isUp(loaded)) return true;
-  // What a job with `Once=yes` has done here can be handed on only when it has ended.
+  // The result of a `Once=yes` job can be carried over to a new run only after the job has ended.
   const hasOtherRun =
     assignment.run !== undefined && mark != null && mark.run !== assignment.run?.id;
   return hasOtherRun && (mark.stage === 'begun' || assignment.run === null);
 }
 
 /**
- * Counters and revisions have gone back or ahead with the restore, and that is no request. So they
- * become those of the assignment. Only an increase after the end of the hold is carried out.
+ * Returns the checkpoint rewritten for the restored store. A restore changes counters and revisions
+ * without anyone requesting a restart, so they are copied from the assignment. Only an increase
+ * after the end of the hold is carried out.
  */
 function adopted(
   assignment: Assignment | null,
@@ -110,7 +111,7 @@ function adopted(
   };
 }
 
-/** Returns the task that adopts a unit. It asks nothing of systemd: the next plan goes on from it. */
+/** Returns the task that saves a unit's rewritten checkpoint after a restore. It has no job. */
 export function planAdoption(input: UnitInput, checkpoint: UnitCheckpoint): UnitTask {
   const { unit, assignment } = input;
   const reason = 'it follows the restored store from now on';
@@ -118,11 +119,11 @@ export function planAdoption(input: UnitInput, checkpoint: UnitCheckpoint): Unit
   const mark = handedOn(input);
   if (mark !== null) return { ...task, mark, checkpoint: { ...checkpoint, run: mark.run } };
   if (assignment?.onPartition !== 'stop') return task;
-  // A timer or a socket may start the unit without the agent.
+  // Set the epoch now, because a timer or a socket may start the unit without the agent.
   return { ...task, epoch: epochOf(assignment, checkpoint), setsEpoch: true };
 }
 
-/** A job with `Once=yes` that has run here since the backup answers the new run with that result. */
+/** Returns the mark that gives the open run the result of a job that ran here after the backup. */
 function handedOn({
   assignment,
   checkpoint,
@@ -138,7 +139,7 @@ function handedOn({
   return hasEnded && isOwn ? { run: run.id, stage: mark.stage } : null;
 }
 
-/** Restored assignments keep their revisions, so these alone would let `MUSTER_EPOCH` fall. */
+/** Returns `MUSTER_EPOCH` for an assignment. It never falls, even if a restore lowers revisions. */
 export function epochOf(
   { modRevision }: Assignment,
   { acceptedAt = 0 }: Pick<MachineFacts, 'acceptedAt'>,

@@ -2,57 +2,61 @@ import { isActive } from '@muster/core';
 import { isUp } from './is-up.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
-/** Go programs read the hosts file only every 5 s, and its writing takes a moment. */
+/**
+ * How long clients may cache a name: Go rereads the hosts file every 5 s, plus time to write it.
+ */
 const nameCacheMs = 6_000;
 /**
- * Proxies hold requests for 60 s. That has to cover this wait, the 30 s in which a new version may
- * fail to pass, and the start of the old one.
+ * The longest default drain while proxies queue requests for lack of a backend. They queue for 60
+ * s, which must also cover 30 s of a new version failing its check, and the old one's start.
  */
 const heldDrainMs = 10_000;
 
-/** How clients find one copy, as far as its machine knows. Times are boot-clock ms. */
+/** Whether clients can find a copy by name, as far as its machine knows. */
 export interface Standing {
   /** The copy is active, and passes its check if it has one. */
   readonly isServing: boolean;
-  /** Since when its names do not lead to it. null: they do. */
+  /** When its address was withdrawn, in ms on the boot clock. Null if names still resolve to it. */
   readonly outSince: number | null;
   /** Another copy of the unit or of its template is up, so that clients have somewhere to go. */
   readonly isOtherUp: boolean;
 }
 
-/** While the names are not known, a copy may have clients, and they may have another copy. */
+/**
+ * The cautious assumption while addresses are unknown: the copy is listed, and another one is up.
+ */
 export const unknownStanding: Omit<Standing, 'isServing'> = { outSince: null, isOtherUp: true };
 
-/** How the proxies stand to a copy with routes. */
+/** Whether the proxies still use a copy that has routes. */
 export interface ProxyStanding {
-  /** A proxy may send it requests, or have some open at it. */
+  /** Whether a proxy may still send requests to the copy, or has some open. */
   readonly isUsed: boolean;
-  /** Boot-clock ms since when one of its routes holds requests, for lack of a copy. null: none does. */
+  /** Since when proxies queue a route's requests for lack of a backend (boot-clock ms), or null. */
   readonly heldSince: number | null;
 }
 
-/** The settings in a unit's files for the wait before its stop. */
+/** The settings in a unit's files that decide how long its stop waits for clients. */
 export interface Drain {
   readonly drainMs: number;
-  /** No `DrainSec=` is written. */
+  /** Whether `drainMs` is a default, because the file has no `DrainSec=`. */
   readonly isDefault: boolean;
   readonly hasName: boolean;
-  /** It has `Proxy=`. Nothing tells when a load balancer has let go of it, so it waits all its time. */
+  /** Whether the unit has `Proxy=`. Load balancers give no feedback, so it drains the full time. */
   readonly isProxy: boolean;
-  /** Its file cannot be read now, so it may have clients of any kind. */
+  /** Set if the unit's file cannot be read now, so that it may have clients of any kind. */
   readonly isUnknown?: true;
 }
 
-/** A copy that clients get time to leave before it is stopped. */
+/** A copy whose clients get time to leave before it is stopped. */
 export interface DrainingCopy extends Standing, Drain {
-  /** null: it has no routes. */
+  /** Null if the unit has no routes. */
   readonly proxies: ProxyStanding | null;
 }
 
 export interface LeaveFacts {
-  /** Boot-clock ms. */
+  /** The current time, in ms on the boot clock. */
   readonly now: number;
-  /** All units are about to end, as for a reboot. */
+  /** Whether all units are about to stop, as for a reboot. */
   readonly goesDown: boolean;
   readonly copies: ReadonlyMap<string, DrainingCopy>;
   /** Each pair is a unit, and another that systemd stops or restarts together with it. */
@@ -62,32 +66,34 @@ export interface LeaveFacts {
 export type Bond = readonly [cause: string, follower: string];
 
 export interface LeavePlan {
-  /** Copies that have to be out of their names → `UnitCheckpoint.leavesUntil`. */
+  /** The units that must be withdrawn from the cluster's names, each with its drain deadline. */
   readonly leaving: ReadonlyMap<string, number>;
   /** The units whose tasks have to wait. */
   readonly held: ReadonlySet<string>;
-  /** For each copy that still waits, when that ends unless a name changes. */
+  /** The time at which each ongoing drain ends, unless an address changes before that. */
   readonly waitsEnd: readonly number[];
-  /** The copies whose wait has run out while a proxy still uses them. */
+  /** The units whose drain has timed out while a proxy still uses them. */
   readonly cut: ReadonlySet<string>;
 }
 
 /**
- * Returns from when on no client uses a copy. Infinity: that is not known yet. Every way in which
- * clients find a copy is considered here, and nowhere else.
+ * Returns the time from which no client uses a copy, or Infinity if that is not known yet. This is
+ * the only place that considers all the ways in which clients find a copy.
  */
 function clientsGoneAt(copy: DrainingCopy): number {
   if (copy.isProxy || copy.isUnknown === true) return Infinity;
   return Math.max(copy.hasName ? nameUnusedAt(copy) : -Infinity, proxiesGoneAt(copy));
 }
 
-/** A WebSocket never leaves, and must not make the requests fail that wait for the next copy. */
+/**
+ * Like `clientsGoneAt`, for proxies. An endless WebSocket must not make queued requests time out.
+ */
 function proxiesGoneAt({ proxies, isDefault }: DrainingCopy): number {
   if (proxies?.isUsed !== true) return -Infinity;
   return isDefault && proxies.heldSince !== null ? proxies.heldSince + heldDrainMs : Infinity;
 }
 
-/** Like `clientsGoneAt`, for the clients of its names in `.muster`. */
+/** Returns the time from which no client reaches the copy through a name in `.muster`. */
 export function nameUnusedAt({ isServing, outSince, isOtherUp }: Standing): number {
   if (!isOtherUp) return -Infinity;
   if (outSince === null) return Infinity;
@@ -99,9 +105,9 @@ export function endsUnit({ job }: UnitTask): boolean {
 }
 
 /**
- * Decides which copies leave their names before the tasks end them, and which tasks wait for that.
- * A copy that no task ends any more is not leaving, and so returns. Pure.
- * @param tasks - those that have all that they need
+ * Decides which units are drained before their tasks stop them, and which tasks wait for that. The
+ * drain of a unit that no task stops any more is canceled.
+ * @param tasks - the tasks that nothing else blocks
  */
 export function planLeave(
   tasks: readonly UnitTask[],
@@ -120,7 +126,7 @@ export function planLeave(
   const cut = new Set<string>();
   for (const { unit, checkpoint, loaded } of inputs) {
     const copy = copies.get(unit);
-    // A proxy that crashes in its wait is back before a load balancer has noticed.
+    // A proxy that crashes during its drain is restarted before a load balancer notices.
     const comesBack =
       copy?.isProxy === true && checkpoint?.leavesUntil !== undefined && isUp(loaded);
     if (checkpoint === null || !(isActive(loaded) || comesBack)) continue;
@@ -136,7 +142,7 @@ export function planLeave(
   }
   const reversed = passed.map(([cause, follower]): Bond => [follower, cause]);
   const causes = [...withFollowers(waits.keys(), reversed)].filter((unit) => ending.has(unit));
-  // A follower that went ahead would be restarted twice.
+  // Dependent units wait too. If one went ahead, systemd would restart it a second time.
   const held = withFollowers(causes, passed);
   return { leaving, held, waitsEnd: [...waits.values()], cut };
 }
@@ -149,7 +155,7 @@ function withFollowers(units: Iterable<string>, bonds: readonly Bond[]): Readonl
     followers.set(cause, known);
   }
   const all = new Set(units);
-  // The loop also visits the entries that it adds.
+  // This loop also visits the entries that it adds, which makes the result transitive.
   for (const unit of all) for (const follower of followers.get(unit) ?? []) all.add(follower);
   return all;
 }

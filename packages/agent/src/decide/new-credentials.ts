@@ -17,7 +17,7 @@ export function needsNewCredentials(
   return (state === 'active' || state === 'reloading') && loaded?.job !== 'stop';
 }
 
-/** Returns the two fields, without those that are 0. */
+/** Returns the two credential revisions as checkpoint fields, omitting those that are 0. */
 export function credentialRevisions(
   credentialRevision = 0,
   providedRevision = 0,

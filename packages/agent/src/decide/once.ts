@@ -9,7 +9,7 @@ import { isStartRequested } from './requested-start.ts';
  * assignment. The agent passes that on to systemd as a mark, and reports what became of the mark.
  */
 
-/** Returns the stage of the assigned run on this machine. undefined: nothing is known of it here. */
+/** Returns the stage of the assigned run, or undefined if this machine has no mark for that run. */
 function stageOf({ assignment, mark }: UnitInput): RunStage | undefined {
   return mark != null && mark.run === assignment?.run?.id ? mark.stage : undefined;
 }
@@ -28,18 +28,18 @@ export function awaitsLeader(input: UnitInput, bootId: string): boolean {
   const { assignment } = input;
   if (assignment?.run === undefined || !isLaunched(assignment)) return false;
   if (assignment.run === null) return true;
-  // The leader learns of a withdrawal from the state, and a unit without a checkpoint has none.
+  // The leader learns of a withdrawn permit from the unit's state, which needs a checkpoint.
   const isWithdrawn = stageOf(input) === 'withdrawn' && input.checkpoint !== null;
   return assignment.run.outcome === 'open' && (isWithdrawn || !isOpenHere(assignment, bootId));
 }
 
-/** Returns the mark that the job has to get. null: none. undefined: it keeps the one that it has. */
+/** Returns the job's next mark, null to remove its mark, or undefined to leave it unchanged. */
 export function nextMark(input: UnitInput, bootId: string): RunMark | null | undefined {
   const { assignment, mark } = input;
   if (assignment?.run === undefined) return undefined;
   const { run } = assignment;
   const stage = run === null ? undefined : nextStage(stageOf(input), run, assignment, bootId);
-  // The mark of another content must not let units start that require this one.
+  // Remove the mark of another version, or units that require this job could start too early.
   if (run === null || stage === undefined) return mark == null ? undefined : null;
   return stage === stageOf(input) ? undefined : { run: run.id, stage };
 }
@@ -67,15 +67,16 @@ export function jobForRun(
   const isNew = checkpoint?.run !== assignment.run?.id;
   const isUnused = stage === undefined || stage === 'permitted';
   if (!isOpenHere(assignment, bootId) || !isUnused) {
-    // After an undo, the run of another content is at work. The mark keeps this one from starting.
+    // After an undo, another version may still be running. A restart ends it, and the mark keeps
+    // this version from starting.
     const isOtherAtWork = isNew && stage === undefined && input.mark?.stage === 'begun';
     return isOtherAtWork && loaded?.activeState === 'activating' ? 'restart' : null;
   }
   const isDown = !isUp(loaded);
-  // An unused permission shows that an active unit is left of an earlier run.
+  // If the permit is unused, an active unit must be left over from an earlier run.
   const isOfEarlierRun = isNew || stage === undefined || loaded?.activeState === 'active';
   if (isOfEarlierRun) return isDown ? 'start' : 'restart';
-  // An earlier start has not got as far as the job's first command, so another one repeats nothing.
+  // No earlier start has reached the job's first command, so starting it again repeats nothing.
   const isAskedAgain =
     checkpoint?.desiredState !== 'launched' ||
     checkpoint.pending !== null ||
@@ -97,7 +98,7 @@ export function withRun(plain: StateReport, input: UnitInput): StateReport {
   const isOwnSkip = isCurrent && stageOf(input) === 'permitted' && plain.isSkipped === true;
   const stage = isOwnSkip ? 'skipped' : stageOf(input);
   const marked = mark == null ? plain : { ...plain, mark: { ...mark, stage: stage ?? mark.stage } };
-  // A start that another unit has queued cannot change a run that has ended.
+  // Once the run has ended, a start job that another unit has queued cannot change its result.
   const mayBegin = loaded?.job != null && run?.outcome === 'open' && stage !== 'failed';
   const isOver = (!isUp(loaded) || plain.subState === 'exited') && !mayBegin;
   if (run === null || !isCurrent || !isLaunched(assignment) || !isOver) return marked;

@@ -2,7 +2,7 @@ import type { Assignment } from '@muster/core';
 import { isEnding, isUp } from './is-up.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
-/** Returns a task that asks nothing of systemd. */
+/** Returns a task that does nothing, as a base to which callers add a checkpoint or a job. */
 export function recordOnly(
   unit: string,
   { modRevision }: Pick<Assignment, 'modRevision'>,
@@ -39,7 +39,7 @@ export function planReleased(
 export function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
   const base = recordOnly(unit, { modRevision: 0 }, 'not assigned here');
   if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
-    // When the unit has ended, the agent plans again.
+    // The unit is already stopping. The agent plans again when it has ended.
     if (loaded !== null && isEnding(loaded)) return null;
     // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
     const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };

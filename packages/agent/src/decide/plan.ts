@@ -9,7 +9,7 @@ import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
- * Decides the next step of one unit. null: there is nothing to do. Pure.
+ * Decides the next step of one unit, or returns null if there is nothing to do. Pure.
  *
  * Starts, stops and restarts follow from the difference between the assignment and the checkpoint,
  * so that each is requested only once. Only two things are repaired whenever they differ: unit
@@ -25,14 +25,14 @@ export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null
   return facts.isHeld || task?.isHealing === true ? task : null;
 }
 
-/** Adds what a job with `Once=yes` needs, even if nothing else is to be done. */
+/** Adds the next mark of a `Once=yes` job to its task, creating a task if there is none. */
 function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, assignment } = input;
   if (assignment?.run === undefined) return task;
   const plain = recordOnly(unit, assignment, 'its run has changed');
   if (awaitsLeader(input, facts.bootId)) return { ...plain, awaitsLeader: true };
   const mark = nextMark(input, facts.bootId);
-  // Without the task, the unit file may still be that of another content.
+  // Without a task, the file on disk may still be another version, which must not get the permit.
   if (mark === undefined || (task === null && mark?.stage === 'permitted')) return task;
   return { ...(task ?? plain), mark };
 }
@@ -91,7 +91,7 @@ interface RunRequest {
   readonly job: JobType | null;
   readonly reason: string;
   readonly isHealing: boolean;
-  /** systemd may restart the unit before the job, and the epoch of a running unit must not change. */
+  /** Leaves `MUSTER_EPOCH` unchanged, because systemd may restart the unit before the job runs. */
   readonly keepsEpoch?: true;
 }
 
@@ -104,7 +104,9 @@ const request = (job: JobType | null, reason: string): RunRequest => ({
 const newCredentials = request('restart', 'new credentials');
 const noJob = request(null, 'assignment recorded');
 
-/** null: nothing is done or recorded until a job of systemd has gone further. */
+/**
+ * Chooses the job for a launched unit. Returns null to wait for a restart that systemd has queued.
+ */
 function requestForLaunched(
   input: UnitInput,
   assignment: Assignment,
@@ -125,7 +127,7 @@ function requestForLaunched(
     return requestForAdopted(input, checkpoint, assignment);
   if (checkpoint.pending === 'restart') return requestAfterRestart(input, checkpoint, assignment);
   const isStopRequested = checkpoint.pending === 'stop' || checkpoint.desiredState === 'loaded';
-  // The stop waits for another unit in systemd's queue. A start would only cancel it.
+  // The stop is still queued behind another unit. A start would merely cancel it, so restart.
   if (isStopRequested && isRunning && loaded?.job === 'stop') {
     return request('restart', 'launched again after a stop');
   }
@@ -188,7 +190,7 @@ function requestAfterRestart(
   return progress === 'queued' && next.job === null ? null : next;
 }
 
-/** The pending start or restart has worked. The assignment may have changed since it was requested. */
+/** Chooses the job after a pending start or restart has worked. The assignment may be newer. */
 function requestForAdopted(
   input: UnitInput,
   { incarnation, begins }: UnitCheckpoint,
@@ -222,7 +224,7 @@ function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest 
     assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
   if (wasLaunched && !(isRestartPending && hasOldCredentials))
     return request('stop', 'desired state is loaded');
-  // Any run belongs to the destroyed unit, even if a timer or a person started it.
+  // Whatever is running belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
   if (isStopRequested) return request('stop', 'stop requested');
   if (!hasOldCredentials) return noJob;
@@ -247,7 +249,7 @@ function planLeaving(
   facts: MachineFacts,
 ): UnitTask | null {
   const { loaded } = input;
-  // When the unit has ended, the agent plans again.
+  // The unit is already stopping. The agent plans again when it has ended.
   if (loaded !== null && isEnding(loaded)) return null;
   const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
   const job = isUp(loaded) || isStarting ? 'stop' : null;
@@ -293,7 +295,7 @@ function checkpointAfter(
   };
 }
 
-/** Whether saving one of them in place of the other would change nothing for the next plan. */
+/** Returns whether two checkpoints agree in all the fields that affect planning. */
 function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean {
   return (
     a.answers === b.answers &&
@@ -313,11 +315,11 @@ function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean {
 }
 
 /**
- * Tells what has become of a restart whose answer the agent has not saved.
+ * Returns the progress of a restart whose outcome the agent has not saved. It is `queued` if
+ * systemd has a job that will start a new run, and `due` again in any doubt.
  *
- * A run counts as its result if it has begun after the checkpoint, whoever has started it: the unit
- * file and the credentials were in place by then. In any doubt the restart is `due` again.
- * `queued`: systemd has a job that will begin such a run.
+ * It is `done` if a run has begun after the checkpoint, whoever started it: the unit file and the
+ * credentials were in place by then.
  */
 function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
   const { checkpoint, loaded, invocationId } = input;

@@ -1,7 +1,7 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import type { UnitInput } from './unit-task.ts';
 
-/** Returns whether a user has asked to start the unit again, and the agent has not answered yet. */
+/** Returns whether a user has asked to start the unit again, and the agent has not yet done so. */
 export function isStartRequested(
   assignment: Assignment | null,
   checkpoint: UnitCheckpoint | null,
@@ -10,7 +10,9 @@ export function isStartRequested(
   return (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
 }
 
-/** Returns whether the leader has named a run to restart, and the agent has not answered yet. */
+/**
+ * Returns whether the leader has ordered the restart of an unhealthy run that is not yet handled.
+ */
 export function isCheckRestartOpen({ assignment, checkpoint }: UnitInput): boolean {
   return assignment?.restartOf !== undefined && assignment.restartOf !== checkpoint?.restartOf;
 }

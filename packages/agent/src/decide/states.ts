@@ -19,10 +19,10 @@ import type { UnitInput } from './unit-task.ts';
 
 /** Why an assignment could not be carried out. */
 export interface Problem {
-  /** One sentence. */
+  /** One sentence for the user. */
   readonly text: string;
   readonly details?: ProblemDetails | undefined;
-  /** Mod revision of that assignment. The problem does not count for a later one. */
+  /** The mod revision of the failed assignment. The problem does not apply to a later one. */
   readonly revision: number;
   /** systemd could not stop the unit. */
   readonly isUnstopped?: true;
@@ -40,22 +40,20 @@ export function problemOf(error: unknown, revision: number): Problem {
 /** Everything that a state is derived from, besides the unit's input. */
 export interface Evidence {
   readonly bootId: string;
-  /** In ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** null: systemd was not asked, because the unit has not changed. */
+  /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
   readonly run: UnitRun | null;
-  /** null: the last task was carried out. */
+  /** Why the last task failed, or null if it succeeded. */
   readonly problem: Problem | null;
-  /**
-   * Why the unit's checkpoint could not be written, although the task was carried out. Else null.
-   */
+  /** Why the unit's checkpoint could not be written after its task, or null if it was. */
   readonly unwritten: string | null;
   readonly download?: Download | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
-  /** As in `UnitState`. null: the unit is not flapping. */
+  /** The number of recent restarts if the unit is flapping, otherwise null. */
   readonly flapping: number | null;
-  /** The state that was derived last. null: this is the first one. */
+  /** The state that was derived last, or null if this is the first one. */
   readonly previous: StateReport | null;
 }
 
@@ -86,7 +84,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     ...(checkpoint?.port === undefined ? {} : { port: checkpoint.port }),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
-    // Further attempts after a failure are not reported, because each would cost two writes.
+    // The progress of retries after a failure is not reported, because each would cost two writes.
     ...(evidence.problem === null ? shownDownload(download) : {}),
   };
   const { kept, adopted } = input;
@@ -113,22 +111,23 @@ function shownDownload(download: Download | undefined): Download | undefined {
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
-/** Deployers see the states of all projects, and their units can mount any files whose digest they know. */
+/**
+ * Truncates the digests of trees. Deployers see all states, and could mount a tree by its digest.
+ */
 function withShortDigests(text: string): string {
   const stored = `(/trees/|/objects/|${storedImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');
 }
 
 /**
- * Returns the revision for `UnitState.answers`: the assignment's, as soon as it has been carried
- * out and its job has ended. A unit that is starting answers at once, because a start can take very
- * long.
+ * Returns `UnitState.answers`, the revision that the state acknowledges. An assignment is
+ * acknowledged when its job has ended, or at once if the unit is starting, which can take long.
  */
 function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: Evidence): number {
   const { problem } = evidence;
   const before = evidence.previous?.answers ?? 0;
-  // The leader starts the unit elsewhere as soon as this machine answers. So it must not answer
-  // while the unit is up.
+  // The leader starts the unit elsewhere as soon as this machine acknowledges the assignment, so it
+  // must not do that while the unit is up.
   if (problem?.isUnstopped === true && assignment?.isLeaving === true) return before;
   if (problem !== null) return problem.revision;
   if (checkpoint === null || checkpoint.pending !== null) return before;
@@ -147,7 +146,7 @@ function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): P
   return run.exit ?? (isSameWait ? known : null);
 }
 
-/** A unit that somebody else has started since its skipped start does not count as skipped. */
+/** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
 function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: Evidence): boolean {
   if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
@@ -176,10 +175,7 @@ function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidenc
   return previous?.result ?? 'success';
 }
 
-/**
- * Returns whether two reports need no new write. The number of restarts of a flapping unit does not
- * count.
- */
+/** Returns whether two reports are equal, ignoring the restart count of a flapping unit. */
 export function sameReport(a: StateReport, b: StateReport): boolean {
   return (
     a.loadState === b.loadState &&

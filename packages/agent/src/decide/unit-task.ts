@@ -14,23 +14,23 @@ export type JobType = JobEnd['type'];
 /** The facts about one unit. Together with `MachineFacts` they decide the unit's next step. */
 export interface UnitInput {
   readonly unit: string;
-  /** null: the unit is not assigned to this machine, or no longer. */
+  /** Null if the unit is not assigned to this machine. */
   readonly assignment: Assignment | null;
-  /** null: the agent has not done anything with the unit in this boot. */
+  /** Null if the agent has not done anything with the unit in this boot. */
   readonly checkpoint: UnitCheckpoint | null;
-  /** Hash of muster's unit file on disk. null: there is none. '': it was changed by hand. */
+  /** The hash of muster's unit file on disk. Null if there is none, '' if it was edited by hand. */
   readonly fileHash: string | null;
-  /** null: systemd has not loaded the unit. */
+  /** Null if systemd has not loaded the unit. */
   readonly loaded: LoadedUnit | null;
-  /** Only for a job with `Once=yes`: its mark, read after `loaded`. null: it has none. */
+  /** The mark of a `Once=yes` job, read after `loaded`. Null if the job has none. */
   readonly mark?: RunMark | null;
-  /** The id of the present run. It is read only for a pending restart, or `isCheckRestartOpen`. */
+  /** The id of the current run. It is read only if a restart is pending or `isCheckRestartOpen`. */
   readonly invocationId?: string | null;
-  /** Older unit files from which the assigned one differs in nothing that needs a restart. */
+  /** The hashes of older unit files that differ from the assigned one without needing a restart. */
   readonly equivalentHashes?: readonly string[];
   /** The unit is from before a restore, and the agent leaves it alone. See kept.ts. */
   readonly kept?: Kept;
-  /** The unit is from before a restore and is released or need not be kept. This is to become its checkpoint. */
+  /** The rewritten checkpoint for a unit from before a restore that need not be kept any longer. */
   readonly adopted?: UnitCheckpoint;
 }
 
@@ -39,12 +39,11 @@ export interface MachineFacts {
   /** The machine shuts down, and nothing may be started. */
   readonly isStopping: boolean;
   /**
-   * The machine has its lease, and the assignments are not older than it. Otherwise the leader may
-   * have withdrawn them long ago. The agent then only starts units again that went down by
-   * themselves.
+   * Whether the machine has its lease, and read the assignments under it. If not, the leader may
+   * have withdrawn them long ago, so the agent only restarts units that went down by themselves.
    */
   readonly isHeld: boolean;
-  /** These two are as in `AgentSnapshot`. */
+  /** `AgentSnapshot` describes this field and the next one. */
   readonly acceptedAt?: Revision | undefined;
   readonly isOnHold?: true | undefined;
   /** Units that were stopped because the lease was lost. See `Systemd.fenced`. */
@@ -58,7 +57,7 @@ export interface UnitTask {
   readonly unit: string;
   /** One phrase for the log. */
   readonly reason: string;
-  /** Hash of the unit file to write. */
+  /** The hash of the unit file to write, or null to write none. */
   readonly write: string | null;
   /** The text to write, which `Preparations` adds. For a Quadlet file: the generated service. */
   readonly text?: string;
@@ -70,29 +69,29 @@ export interface UnitTask {
    */
   readonly resetsFailed: boolean;
   readonly job: JobType | null;
-  /** The stop is not passed on to other units, because the job of a paused trigger has to run on. */
+  /** Stops the unit without its dependents, so that the job of a paused timer keeps running. */
   readonly stopsAlone?: true;
-  /** `Assignment.stamp`, if the task starts a timer. */
+  /** When the timer last triggered on any machine. It is set only if the task starts a timer. */
   readonly stamp?: number;
-  /** MUSTER_EPOCH for the unit's next start. null: it gets none. */
+  /** `MUSTER_EPOCH` for the unit's next start, or null to set none. */
   readonly epoch: Revision | null;
   /** The epoch is set although the task neither writes nor starts the unit. */
   readonly setsEpoch?: true;
   /** Removes the unit file and the checkpoint. Only for a unit that does not run. */
   readonly remove: boolean;
-  /** The checkpoint to save when everything else is done. null: none. */
+  /** The checkpoint to save when everything else is done, or null to save none. */
   readonly checkpoint: UnitCheckpoint | null;
-  /** The agent starts the unit again without a request. This is repeated with growing delays. */
+  /** Whether the task starts a unit that was found down. Such starts are repeated with backoff. */
   readonly isHealing: boolean;
-  /** The stop has begun with the wait for clients, and is completed even without the lease. */
+  /** The unit's drain has already begun, so its stop is completed even without the lease. */
   readonly hasBegun?: true;
-  /** The unit was stopped for a lost lease, and has got new content since. */
+  /** The unit was stopped because the lease was lost, and has been assigned a new file since. */
   readonly wasFenced?: true;
   /** The mark to give a job with `Once=yes` before any job is requested. null removes it. */
   readonly mark?: RunMark | null | undefined;
-  /** The task waits until the leader has decided the run of its job, and so do units that need it. */
+  /** The task waits until the leader has decided whether the job runs. So do units that need it. */
   readonly awaitsLeader?: true;
-  /** Mod revision of the assignment that the task follows from. 0: there is none. */
+  /** The mod revision of the assignment that caused the task, or 0 if there is none. */
   readonly revision: number;
 }
 

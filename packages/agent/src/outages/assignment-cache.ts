@@ -36,7 +36,7 @@ const resyncMs = 10 * 60_000;
 export class AssignmentCache {
   readonly #options: AssignmentCacheOptions;
   readonly #loop: ReconcileLoop;
-  /** The assignments in the file. null: the file has not been read yet. */
+  /** The assignments in the file, or null until this process has checked it. */
   #stored: readonly Assignment[] | null = null;
   #storedAcceptance: Revision | undefined;
 

@@ -33,10 +33,10 @@ export interface KeptFilesOptions {
 export class KeptFiles {
   readonly #options: KeptFilesOptions;
   readonly #listeners = new Listeners();
-  /** hash → the file. A text that was found nowhere is missing. */
+  /** The collected files, by hash. A file that was found nowhere has no entry. */
   readonly #files = new Map<string, { text: string; excerpt: string | undefined }>();
   #collectedFor: Revision | undefined;
-  /** null: the disk has everything. */
+  /** The files that still have to be saved, or null if all are on disk. */
   #unsaved: ReadonlyMap<string, KeptFile> | null = null;
   #hasWarned = false;
 
@@ -78,8 +78,8 @@ export class KeptFiles {
   }
 
   /**
-   * Does its work once for each accepted store, and repeats a failed write.
-   * @throws when etcd or the disk cannot be read; the next call tries again
+   * Collects the files once after each accepted restore, and retries a failed save.
+   * @throws if etcd or the disk cannot be read; the next call tries again
    */
   async collect(
     snapshot: AgentSnapshot,
@@ -134,7 +134,7 @@ export class KeptFiles {
   }
 }
 
-/** The file that systemd has is the stored one, unless the agent had to adapt or generate it. */
+/** Returns the file on disk if it has this hash, which an adapted or generated file does not. */
 function asStored(written: string | null | undefined, hash: string): string | null {
   const file = parseIfValid(written);
   return file !== null && hashUnitFile(file) === hash ? serializeUnitFile(file) : null;

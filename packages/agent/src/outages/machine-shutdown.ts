@@ -17,13 +17,11 @@ export interface MachineShutdownOptions {
 export type ShutdownEnd = 'ended' | 'cancelled' | 'unknown';
 
 const pollMs = 200;
-/**
- * How long systemd may give no answer. A call can take 5 s, and then the connection is made again.
- */
+/** The wait ends if systemd is silent for this long. A call can take 5 s, plus a reconnect. */
 const silentMs = 15_000;
 /**
- * How long nothing may change. A unit can have to wait until other units have ended. A unit that is
- * ordered to end after musterd would wait forever, because musterd waits for it.
+ * The wait ends if nothing changes for this long. Units may wait for each other, but one that is
+ * ordered to stop after musterd would wait forever, because musterd waits for it.
  */
 const stuckMs = 100_000;
 

@@ -23,11 +23,9 @@ export interface OfflineStartOptions {
   readonly assignments: AssignmentStore;
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * `agent.offline`: how long etcd has to be silent. null: units are never started without etcd.
-   */
+  /** `agent.offline`: how long etcd has to be silent first. Null disables offline starts. */
   readonly afterMs: number | null;
-  /** See `offlineStartBarrier`. */
+  /** Why offline starts are forbidden in this boot, or null. See `offlineStartBarrier`. */
   readonly barrier: string | null;
 }
 
@@ -35,12 +33,12 @@ export interface OfflineStartOptions {
 export interface BootRecords {
   readonly bootId: string;
   readonly lease: LeaseRecord | null;
-  /** The boot in which this machine was refused because of a duplicate machine-id. null: none. */
+  /** The boot in which this machine was refused for having a duplicate machine-id, or null. */
   readonly refusedIn: string | null;
 }
 
 /**
- * Returns why this machine must not start units without etcd in this boot. null: it may. Pure.
+ * Returns why this machine must not start units without etcd in this boot, or null if it may.
  *
  * The lease is written to disk before it is used. Without a lease of this boot, the machine was
  * therefore not registered in it, and cannot have got new assignments.
@@ -88,7 +86,7 @@ export class OfflineStart {
   readonly #outage: OutageTimer;
   #afterMs: number | null;
   #barrier: string | null;
-  /** undefined: the file has not been read. null: it has no usable assignments. */
+  /** Undefined until the cache file has been read. Null if it has no usable assignments. */
   #reader: AssignmentReader | null | undefined;
   #units = 0;
   #wasDue = false;
@@ -106,14 +104,14 @@ export class OfflineStart {
     this.#afterMs = ms;
   }
 
-  /** Forbids to start units without etcd for the rest of this boot. */
+  /** Forbids starting units without etcd for the rest of this boot. */
   forbid(reason: string): void {
     this.#barrier = reason;
     this.#reader = undefined;
   }
 
   /**
-   * Returns how many units run from the copy on disk. null: the agent uses the assignments in etcd.
+   * Returns how many units run from the cache, or null if the agent uses the assignments in etcd.
    */
   units(): number | null {
     return this.#wasDue && this.#reader != null ? this.#units : null;
@@ -139,8 +137,8 @@ export class OfflineStart {
   }
 
   /**
-   * Returns the assignments from disk. null: nothing may be started without etcd now. As soon as
-   * etcd answers, `snapshot` of the result throws.
+   * Returns the cached assignments, or null if nothing may be started without etcd now. As soon as
+   * etcd responds, `snapshot` of the result throws.
    */
   async reader(): Promise<AssignmentReader | null> {
     if (!this.#wasDue || !this.#isDue()) return null;

@@ -20,9 +20,7 @@ export class OutageTimer {
     this.#checkedAt = this.#since;
   }
 
-  /**
-   * Returns how long etcd has not answered, in ms. Time before this timer existed does not count.
-   */
+  /** Returns how long etcd has been silent, in ms, not counting time before this timer existed. */
   ms(): number {
     const now = this.#clock.monotonic();
     if (now - this.#checkedAt > longestGapMs) this.#since = now;

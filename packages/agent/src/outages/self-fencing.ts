@@ -38,12 +38,12 @@ export class SelfFencing {
       const deadlines = leaseDeadlines(term);
       this.#deadlines = earlier(this.#deadlines ?? deadlines, deadlines);
       await systemd.shortenLease(deadlines);
-      // A new lease may follow before `run` or systemd have looked at the deadlines again.
+      // Kill overdue units now: a new lease may arrive before `run` or systemd check the deadline.
       if (this.#timeLeft('killAt') <= 0) await this.#endUnits();
     });
   }
 
-  /** Runs until the signal aborts. Units run on then. */
+  /** Runs until the signal aborts, which leaves the units running. */
   async run(signal: AbortSignal): Promise<void> {
     const { systemd, clock, log } = this.#options;
     let failures = 0;
@@ -76,7 +76,7 @@ export class SelfFencing {
     return this.#deadlines[deadline] - this.#options.clock.monotonic();
   }
 
-  /** Stops or kills the units. @returns whether one of them is still up */
+  /** Stops the lease-bound units, or kills them after the deadline. Returns whether any is up. */
   async #endUnits(): Promise<boolean> {
     const { systemd, log } = this.#options;
     const bound = await systemd.leaseBoundUnits();
@@ -105,9 +105,7 @@ export class SelfFencing {
   }
 }
 
-/**
- * Removes the marks of fenced units that run again, so that the agent does not start them twice.
- */
+/** Clears the fenced mark of units that run again, so that the agent does not start them twice. */
 export async function clearFencedMarks(
   systemd: Pick<Systemd, 'clearFenced'>,
   fenced: ReadonlyMap<string, number>,

@@ -15,9 +15,9 @@ import { destinationsOnHost } from './placed-unit.ts';
 import type { PlacedUnit } from './placed-unit.ts';
 
 /**
- * Finds what would make the start fail, or write into the store, while the old version still runs.
- * @param manifests - by the names of the sources
- * @throws with a sentence for the user
+ * Checks a unit's `Files=` mounts before the old version is stopped. Throws a message for the user
+ * if the start would fail, or would write into the file store.
+ * @param manifests - the manifest of each source, by its name
  */
 export async function checkPlacement(
   placed: PlacedUnit,
@@ -25,7 +25,7 @@ export async function checkPlacement(
   host: UnitHost | undefined,
 ): Promise<void> {
   const { file, layout } = placed;
-  // A tree can have 200,000 entries, and most units need only the first.
+  // Index trees lazily: one can have 200,000 entries, and most units need only its root.
   const known = new Map<string, Entries>();
   const entriesAt = (place: string): Entries => {
     const entries = known.get(place) ?? byPath(manifests.get(place)?.entries ?? []);
@@ -69,7 +69,7 @@ const neededKinds: Readonly<Record<string, string>> = {
   RootImage: 'file',
 };
 
-/** musterctl has added all of them, unless this machine gives a specifier another value. */
+/** Finds missing mount points. musterctl adds them, but a specifier may expand differently here. */
 function mountPointProblems(
   { layout, digests }: PlacedUnit,
   entriesAt: (place: string) => Entries,
@@ -81,7 +81,7 @@ function mountPointProblems(
   });
 }
 
-/** musterctl can only guess whether a path of the host needs a file or a folder as its mount point. */
+/** Finds bind mounts of host paths for which musterctl guessed the wrong kind of mount point. */
 async function bindProblems(
   { layout }: PlacedUnit,
   entriesAt: (place: string) => Entries,

@@ -5,7 +5,7 @@ import type { Provider } from './provider.ts';
 /** Returns a sentence if a confined unit would get something that belongs to the host, or null. */
 export type HostClash = (project: string, unit: string, text: string) => Promise<string | null>;
 
-/** Returns why a marked text must not run on this machine, or null. It needs no etcd. */
+/** Returns why a confined unit must not run on this machine, or null. It does not need etcd. */
 export async function confinedProblem(
   unit: string,
   text: string,

@@ -12,7 +12,7 @@ export function credentialProvider(keeper: CredentialKeeper): Provider {
     expires: true,
     mayBeNeeded: mayNameCredentials,
     need: ({ unit, job, checkpoint, isHealing }, { text, isRunning }) => {
-      // A launched unit that runs on, or is healed, has had its credentials and waits for none.
+      // A launched unit that keeps running, or is healed, already has its credentials.
       const runsOn = isRunning && job !== 'restart';
       if (isHealing || (runsOn && checkpoint?.desiredState === 'launched')) return null;
       const named = credentialNeeds(unit, text);

@@ -14,10 +14,10 @@ import { placeUnit } from './placed-unit.ts';
 import type { FileOptions, PlacedUnit } from './placed-unit.ts';
 import type { Attempt, Provider } from './provider.ts';
 
-/** Each report of progress is a write to etcd. */
+/** The minimum interval between progress reports, each of which is a write to etcd. */
 const reportEveryMs = 3_000;
 
-/** Gets the trees of a unit, and points its text to them. */
+/** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
 export function fileProvider(options: FileOptions & { readonly clock: Clock }): Provider {
   const { trees, unitHost: host, clock } = options;
   return {
@@ -31,9 +31,11 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
         const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
         await checkPlacement(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
-        // This runs again after a pull, when the text is that of the generated service.
+        // This step is repeated after an image pull. Then the text is already the generated
+        // service.
         if (attempt.text !== text) return;
-        // An assignment from before this boot has been carried out here before.
+        // An assignment from before this boot was already carried out here, so its files are not
+        // new.
         const isOfThisBoot = (assignment?.at ?? 0) >= clock.now() - clock.monotonic();
         await readyForUse(unit, placed, assignment?.wasUp === true && isOfThisBoot, options);
         const isFinal = host !== undefined && quadletTypeIn(placed.file) === null;
@@ -51,17 +53,20 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
   };
 }
 
-/** Returns the trees that the unit's file on this machine uses, with their places. */
+/** Returns the trees that the unit's file on disk uses, each with the name of its source. */
 function writtenTrees(unit: string, { trees, unitHost }: FileOptions): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
-  // The file also names the trees of other architectures, and that of an image.
+  // Skip trees that the file names but does not mount: those of other architectures or an image.
   return placesOfTrees(text).filter(
     ([, digest]) =>
       trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
   );
 }
 
-/** @param wasUp - the unit has run before, so without a file here its clients have seen unknown files */
+/**
+ * Gives changed files a new modification time, and lets SELinux execute the programs in new trees.
+ * @param wasUp - whether the unit has run before, so that clients may have cached other contents
+ */
 async function readyForUse(
   unit: string,
   { digests, file }: PlacedUnit,
@@ -79,10 +84,10 @@ async function readyForUse(
   }
 }
 
-/** Returns the manifests by the names of the sources. */
+/** Fetches all trees, and returns their manifests by the names of the sources. */
 async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<string, Manifest>> {
   const manifests = await fetchEach(...call);
-  // The first tree may have been lost during the fetch of a later one.
+  // Check a second time, because the first tree may have been lost while a later one was fetched.
   return manifests.size > 1 ? fetchEach(...call) : manifests;
 }
 

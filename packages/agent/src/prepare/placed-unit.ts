@@ -25,25 +25,25 @@ import {
 import type { Digest, Layout, StoredImage, TreeSupply, UnitHost } from '@muster/core/files';
 
 export interface FileOptions {
-  /** Absent: units with files get a problem, and are not started. */
+  /** Without a tree store, units with `Files=` are reported as failed and are not started. */
   readonly trees?: TreeSupply | undefined;
-  /** Absent: destinations are not checked, and the system's manager is assumed. */
+  /** Without this, destinations are not checked, and the system's service manager is assumed. */
   readonly unitHost?: UnitHost | undefined;
 }
 
-/** A unit with files, as this machine runs it. */
+/** A unit with `Files=`, with its paths resolved for this machine. */
 export interface PlacedUnit {
-  /** The stored file. */
+  /** The unit file as it is stored in etcd. */
   readonly file: UnitFile;
   readonly layout: Layout;
-  /** The name of each source, as from `placeOf` → its tree for this architecture. */
+  /** The digest of each source's tree for this architecture, by the source's name (`placeOf`). */
   readonly digests: ReadonlyMap<string, Digest>;
-  /** The text with the paths of the store. */
+  /** The unit's text, rewritten to use the paths in the local file store. */
   readonly text: string;
   readonly image: StoredImage | null;
 }
 
-/** Needs none of the trees. @throws with a sentence for the user */
+/** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
 export function placeUnit(
   unit: string,
   text: string,
@@ -88,7 +88,7 @@ export function destinationsOnHost({
   });
 }
 
-/** Returns the paths of the store that a unit mounts, and where. One that cannot be placed has none. */
+/** Returns the sources and destinations of a unit's mounts, or none if they cannot be resolved. */
 export function mountedPaths(
   unit: string,
   text: string,
@@ -108,7 +108,7 @@ export function mountedPaths(
   }
 }
 
-/** The paths into trees are written with their specifiers expanded, and nothing quotes them. */
+/** Refuses a unit name that would corrupt a path, since specifiers are expanded without quoting. */
 function assertPlainName(unit: string, { mounts, paths }: Layout): void {
   const all = [...mounts.flatMap((each) => each.destination ?? []), ...paths.map((p) => p.path)];
   const spoiled = all.find((path) => isSpoiledByName(path, unit));
@@ -118,7 +118,7 @@ function assertPlainName(unit: string, { mounts, paths }: Layout): void {
   );
 }
 
-/** The options that get the path have no common way to quote it. */
+/** Refuses a path with special characters, since the options that get it have no common quoting. */
 function plainPath(path: string): string {
   if (!/[\s"'\\:,$*?[]/.test(path)) return path;
   throw new InvalidInputError(

@@ -14,12 +14,14 @@ interface Need {
 
 interface Preparation extends Attempt {
   readonly needs: readonly Need[];
-  /** The `revision` of the task, if a result expires. Else null. */
+  /** The task's revision if a provider's result can expire, otherwise null. */
   readonly validFor: Revision | null;
   /** The task writes the unit file, so the providers prepare `text`. */
   readonly writes: boolean;
   readonly canceled: AbortController;
-  /** `reported`: the applier knows of the failure. When it allows, the next attempt begins. */
+  /**
+   * `reported` means that the applier knows of the failure. The retry follows after its backoff.
+   */
   state: 'running' | 'ready' | 'failed' | 'reported';
   download: Download | null;
   /** Why this attempt has failed or, while it runs, the one before it. */
@@ -27,9 +29,9 @@ interface Preparation extends Attempt {
 }
 
 /**
- * Has the providers make units ready in the background. The tasks of these units wait for that, so
- * that nothing is stopped for something that cannot be had. Nothing is stored: after a crash the
- * same tasks are planned and prepared again.
+ * Runs the providers in the background to get what units need. Their tasks wait for that, so that
+ * no unit is stopped for a new version that cannot start. Nothing is stored: after a crash the same
+ * tasks are planned and prepared again.
  */
 export class Preparations {
   readonly #providers: readonly Provider[];
@@ -42,12 +44,12 @@ export class Preparations {
     this.#onChange = onChange;
   }
 
-  /** Returns whether no unit is being prepared, or has failed in that. */
+  /** Returns whether no preparation is running, finished or failed. */
   isIdle(): boolean {
     return this.#all.size === 0;
   }
 
-  /** Returns unit → the image or the files that it waits for. */
+  /** Returns the image or the files that each unit is downloading. */
   downloads(): ReadonlyMap<string, Download> {
     return new Map(
       [...this.#all].flatMap(([unit, { download }]) =>
@@ -56,7 +58,9 @@ export class Preparations {
     );
   }
 
-  /** Lets failed units that need this provider be prepared anew. Returns whether there were any. */
+  /**
+   * Lets the failed preparations that use this provider be retried. Returns whether any existed.
+   */
   forgetFailures(provider: Provider): boolean {
     const failed = [...this.#all].filter(
       ([, { needs, state }]) =>
@@ -68,7 +72,9 @@ export class Preparations {
     return failed.length > 0;
   }
 
-  /** Begins what the tasks need, and returns those that can be carried out, with their texts. */
+  /**
+   * Starts the preparations that the tasks need, and sorts the tasks. Ready ones get their text.
+   */
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
@@ -110,7 +116,7 @@ export class Preparations {
       if (state === 'failed') preparation.state = 'reported';
       return task;
     });
-    // A unit has no task during the delay after a failure, but other units may need it.
+    // A unit has no task during its backoff, but must still block the units that depend on it.
     for (const [unit, { state, error }] of this.#all) {
       if (state === 'reported' && !obstacles.has(unit))
         obstacles.set(unit, { error, isNew: false });
@@ -118,7 +124,7 @@ export class Preparations {
     return holdBack(completed, obstacles, inputs, texts);
   }
 
-  /** @param text - undefined: it was not read, as for healing, or etcd does not have it */
+  /** Asks the providers what a task needs. `text` is undefined for healing, or if etcd lacks it. */
   #needsOf(task: UnitTask, text: string | undefined, how: Omit<PreparedUnit, 'text'>): Need[] {
     const startsWritten = task.write === null && hashToStart(task) !== null;
     return this.#providers.flatMap((provider) => {
@@ -130,7 +136,7 @@ export class Preparations {
     });
   }
 
-  /** A pull goes on while its unit has no task for a time, as when the lease is lost. */
+  /** Cancels obsolete preparations. A pull continues if its unit only briefly has no task. */
   #forgetNeedless(tasks: readonly UnitTask[], inputs: ReadonlyMap<string, UnitInput>): void {
     const byUnit = new Map(tasks.map((task) => [task.unit, task]));
     for (const [unit, { hash, state, canceled, download }] of this.#all) {
@@ -190,7 +196,7 @@ export class Preparations {
 }
 
 async function provideAll(attempt: Preparation): Promise<void> {
-  // A pull may take so long that there are newer credentials after it.
+  // Repeat the steps that can expire: credentials may have changed during a long image pull.
   const again = attempt.needs.slice(0, -1).filter(({ provider }) => provider.expires);
   for (const { provide } of [...attempt.needs, ...again])
     if (!attempt.signal.aborted) await provide(attempt);
@@ -217,12 +223,14 @@ function hashToStart(task: UnitTask): string | null {
   return hashToPrepare({ ...task, isHealing: false });
 }
 
-/** The unit files of the open tasks. A task that waits does not read etcd in each pass. */
+/**
+ * Caches the unit files of unfinished tasks, so that a waiting task does not read etcd each pass.
+ */
 class TaskTexts {
-  /** hash → text */
+  /** The texts, by hash. */
   readonly known = new Map<string, string>();
 
-  /** Forgets all other files. @returns the error if etcd could not be read, else null */
+  /** Reads the tasks' files and forgets all others. Returns the error if etcd failed, else null. */
   async read(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
     const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
     for (const hash of this.known.keys()) if (!wanted.has(hash)) this.known.delete(hash);

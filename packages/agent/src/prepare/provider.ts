@@ -6,16 +6,20 @@ import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts
 export interface Provider {
   /** A quick test of a unit file. If it is false, `need` is not called. */
   mayBeNeeded(text: string): boolean;
-  /** Returns the work that the task has to wait for, or null. Each pass calls it, so it only reads. */
+  /** Returns the work that the task must wait for, or null. It must not have side effects. */
   need(task: UnitTask, unit: PreparedUnit): Provide | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
   needForWritten?(task: UnitTask): Provide | null;
-  /** The result gets old. It is provided for each revision of a task, and again after later work. */
+  /**
+   * The result can go stale, so it is redone for each revision of a task and after later providers.
+   */
   readonly expires?: true;
-  /** Keeps the results current, and removes those that no unit needs. The agent runs it. */
+  /**
+   * A background loop, run by the agent, that keeps the results current and removes unused ones.
+   */
   readonly keeper?: {
     run(signal: AbortSignal): Promise<void>;
-    /** @param acceptedAt - as in the `AgentSnapshot` of these units */
+    /** Passes all units of this machine, and `acceptedAt` of their `AgentSnapshot`. */
     setUnits(units: readonly UnitInput[], acceptedAt?: Revision): void;
     /** Takes the place of `setUnits` after a boot without etcd. The machine may have more units. */
     setOfflineUnits?(units: readonly UnitInput[], files: UnitFileReader): void;
@@ -30,7 +34,9 @@ export interface PreparedUnit {
   readonly assignment: Assignment | null;
 }
 
-/** It may be repeated, and changes nothing that runs. The message of an error is for the user. */
+/**
+ * One step of a preparation. It must be repeatable and not affect running units. Users see errors.
+ */
 export type Provide = (attempt: Attempt) => Promise<void>;
 
 /** One attempt to make a unit ready. The providers work on it one after the other. */
@@ -42,10 +48,10 @@ export interface Attempt {
   readonly progress: (download: Download) => void;
   /** The unit file to write. It begins as the stored one. */
   text: string;
-  /** As in `QuadletSource`. */
+  /** The container image that the unit brings along in a tree, if any. */
   storedImage: Required<QuadletSource>['storedImage'];
-  /** The output of a generator. Later attempts for the same file get it too. */
+  /** The service that podman has generated. Retries for the same file reuse it. */
   generated: string | null;
-  /** As in `UnitCheckpoint`. */
+  /** The `credentialRevision` that the installed credentials satisfy, or 0 if it is not known. */
   providedRevision: Revision;
 }

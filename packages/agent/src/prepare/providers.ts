@@ -14,13 +14,13 @@ import type { StampOptions } from './stamps.ts';
 
 export interface ProviderOptions extends FileOptions {
   readonly clock: Clock;
-  /** Absent: only the text of a confined unit is checked. */
+  /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
   readonly hostClash?: HostClash | undefined;
-  /** Absent: the agent must not get units of Quadlet files. */
+  /** Required if the agent can be assigned units from Quadlet files. */
   readonly containers?: Containers | undefined;
-  /** Absent: credentials are left to systemd. */
+  /** Without this, finding credentials is left to systemd. */
   readonly credentials?: CredentialKeeper | undefined;
-  /** Absent: the agent must not get a unit with `Proxy=`. */
+  /** Required if the agent can be assigned a unit with `Proxy=`. */
   readonly proxy?: LocalProxy | undefined;
 }
 

@@ -4,11 +4,11 @@ import { isUp } from '../decide/is-up.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
 
-/** How the unit with `Proxy=` stands on this machine. */
+/** The state of this machine's unit with `Proxy=`. */
 export interface ProxyUnit {
   readonly isLaunched: boolean;
   readonly hasProcesses: boolean;
-  /** It is about to be stopped, so load balancers have to turn away. */
+  /** Whether the proxy is draining, so that load balancers have to stop using it. */
   readonly isLeaving: boolean;
 }
 
@@ -17,7 +17,7 @@ export interface LocalProxy {
   run(signal: AbortSignal): Promise<void>;
   /** Returns whether the machine has a proxy, or files of one. */
   isPresent(): Promise<boolean>;
-  /** @param unit - null: the machine no longer has it */
+  /** Passes the state of the proxy's unit, or null if the machine no longer has one. */
   setUnit(unit: ProxyUnit | null): void;
   /** Resolves when the proxy can start. The message of an error is for the user. */
   provide(start: { readonly isOffline: boolean }, signal: AbortSignal): Promise<void>;
@@ -29,7 +29,9 @@ export interface ProxyOptions {
   readonly log: Log;
 }
 
-/** Has the proxy's files written before it starts, and tells their keeper how its unit stands. */
+/**
+ * Has the proxy's files written before it starts, and tells `proxy` about the state of its unit.
+ */
 export function proxyProvider(proxy: LocalProxy, options: ProxyOptions): Provider {
   const finder = new UnitFinder(proxy, options);
   return {
@@ -58,14 +60,14 @@ function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
   return [assignment?.hash ?? '', checkpoint?.hash ?? ''].filter((hash) => hash !== '');
 }
 
-/** Finds the proxy among the units. On a machine without a proxy it looks at none. */
+/** Finds the proxy among this machine's units. On a machine without a proxy it reads no files. */
 class UnitFinder {
   readonly #proxy: LocalProxy;
   readonly #options: ProxyOptions;
-  /** By the hash of a unit file. */
+  /** Whether a unit file has `Proxy=`, by its hash. */
   readonly #isProxy = new Map<string, boolean>();
   #units: readonly UnitInput[] | null = null;
-  /** null: the units are from etcd. */
+  /** Reads the cached files after a boot without etcd. Null if the units come from etcd. */
   #offlineFiles: UnitFileReader | null = null;
   #isReading = false;
 
@@ -74,7 +76,7 @@ class UnitFinder {
     this.#options = options;
   }
 
-  /** false: the agent has not read its assignments from etcd yet. */
+  /** Whether the agent has read its assignments from etcd. */
   get hasUnits(): boolean {
     return this.#units !== null && this.#offlineFiles === null;
   }
@@ -82,7 +84,7 @@ class UnitFinder {
   setUnits(units: readonly UnitInput[], offlineFiles: UnitFileReader | null): void {
     this.#offlineFiles = offlineFiles;
     this.#units = units;
-    // The agent's next full pass tries again.
+    // A failure is only logged, because the agent's next full pass calls this again.
     this.#update().catch((err: unknown) =>
       this.#options.log.debug({ err }, 'cannot tell which unit is the proxy'),
     );

@@ -12,7 +12,7 @@ export interface PublishedState {
 interface Credit {
   readonly short: number;
   readonly long: number;
-  /** Boot-clock ms at which they were counted. */
+  /** When the tokens were counted, in ms on the boot clock. */
   readonly at: number;
 }
 
@@ -29,9 +29,9 @@ const lastingMs = 60_000;
 /**
  * Limits how often the state of one unit is written to etcd, with two token buckets. Reports that a
  * user may wait for are exempt from the long-term limit.
- * @param published - the state in etcd; undefined: none
- * @param unchangedSince - boot-clock ms since when the report is the same
- * @returns what to remember after the write; null: the write has to wait
+ * @param published - the state in etcd, if there is one
+ * @param unchangedSince - when the report last changed, in ms on the boot clock
+ * @returns what to remember after the write, or null if the write has to wait
  */
 export function allowPublish(
   published: PublishedState | undefined,
@@ -53,8 +53,8 @@ export function allowPublish(
 }
 
 /**
- * Clients would go on using a copy whose pass no longer holds, so this write may overdraw the short
- * limit. The next pass has to wait for that.
+ * Returns whether a checked copy has stopped serving. Clients must learn that at once, so this
+ * write may overdraw the short-term bucket. The next healthy report then waits longer.
  */
 function endsPass(published: StateReport | undefined, report: StateReport): boolean {
   return published?.check !== undefined && isServing(published) && !isServing(report);
@@ -73,10 +73,10 @@ function creditAt(published: PublishedState | undefined, now: number): Credit {
 }
 
 /**
- * Returns whether a user may wait for this report: it answers a request, brings a failure or a
- * problem, or says that the unit begins or ends flapping or waiting for its clients. The verdicts
- * of a check and crashes are awaited too: a check limits its own changes, and a unit that crashes
- * often is flapping. So is the stamp of a timer, without which the next machine would repeat a run.
+ * Returns whether a user may wait for this report: it acknowledges a request, brings a failure or a
+ * problem, or starts or ends flapping or draining. Check results and crashes count too, since a
+ * check limits its own changes and frequent crashes are flapping. So does a timer's last trigger,
+ * without which the next machine would repeat a run.
  */
 function isAwaited(published: StateReport, report: StateReport): boolean {
   return (

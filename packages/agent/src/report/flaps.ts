@@ -3,7 +3,7 @@
  * flapping. Times are boot-clock ms.
  */
 export interface Flaps {
-  /** systemd's counter (`Systemd.restarts`) when it was last read. null: it was never read. */
+  /** The last value read from systemd's restart counter, or null if it was never read. */
   readonly counted: number | null;
   readonly readAt: number;
   /** The restarts of the last 10 minutes. */
@@ -17,20 +17,20 @@ const readCounterEveryMs = 10_000;
 
 export const noFlaps: Flaps = { counted: null, readAt: -Infinity, recent: [] };
 
-/** @param counted - systemd's counter, which begins at 0 again with each requested start */
+/** Records a reading of systemd's restart counter, which each requested start resets to 0. */
 export function recordCounter(flaps: Flaps, counted: number, now: number): Flaps {
   const before = flaps.counted ?? Math.max(0, counted - 1);
   const restarts = counted >= before ? counted - before : counted;
   return { ...recordRestarts(flaps, restarts, now), counted, readAt: now };
 }
 
-/** For restarts that systemd does not count, because the agent made them. */
+/** Adds restarts to the history. The agent calls it for its own, which systemd does not count. */
 export function recordRestarts(flaps: Flaps, restarts: number, now: number): Flaps {
   const recent = flaps.recent.filter(({ at }) => now - at < windowMs);
   return { ...flaps, recent: restarts === 0 ? recent : [...recent, { at: now, restarts }] };
 }
 
-/** Returns the number of restarts in the last 10 minutes. null: the unit is not flapping. */
+/** Returns the number of restarts in the last 10 minutes, or null if the unit is not flapping. */
 export function flapping(flaps: Flaps | undefined, now: number): number | null {
   let sum = 0;
   for (const { at, restarts } of flaps?.recent ?? []) if (now - at < windowMs) sum += restarts;

@@ -12,14 +12,14 @@ import { TimerStates } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
 export interface PassEvents extends HealthEvents {
-  /** Units that the agent started again without a request. */
+  /** The units that the agent started again because it found them down. */
   readonly healed: ReadonlySet<string>;
-  /** The pass has new assignments. Restarts of active units are looked for in a later pass. */
+  /** Whether the pass has new assignments. The search for restarted services is then postponed. */
   readonly isBusy: boolean;
   /** The inputs are only some of the units. The states of the others stay as they are. */
   readonly isPartial: boolean;
   readonly problems: ReadonlyMap<string, Problem>;
-  /** unit → the image or the files that it waits for */
+  /** The image or the files that each unit is downloading. */
   readonly downloads: ReadonlyMap<string, Download>;
   /** Units whose checkpoint could not be written, and why. */
   readonly unwritten: ReadonlyMap<string, string>;
@@ -30,11 +30,11 @@ export interface PassEvents extends HealthEvents {
 
 export interface Observed {
   readonly report: StateReport;
-  /** Boot-clock ms since when the report is the same. */
+  /** When the report last changed, in ms on the boot clock. */
   readonly unchangedSince: number;
   /** The input that the report was derived from. */
   readonly input: UnitInput;
-  /** No job, problem, pull or restart had a part in the report. */
+  /** Whether no job, problem, download or restart affected the report, so that it can be reused. */
   readonly isPlain: boolean;
 }
 
@@ -45,12 +45,10 @@ interface Options {
   readonly bootId: string;
 }
 
-/** Even a busy agent looks this often for services that systemd has restarted. */
+/** How often the agent checks for services that systemd has restarted, while jobs are running. */
 const lookEveryMs = 500;
 
-/**
- * The present states of this machine's units. `Publisher` decides when they are written to etcd.
- */
+/** The current states of this machine's units. `Publisher` decides when to write them to etcd. */
 export class ObservedStates {
   readonly #options: Options;
   readonly #flaps = new Map<string, Flaps>();
@@ -163,7 +161,7 @@ export class ObservedStates {
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
   }
 
-  /** A unit that was restarted with a new file or credential is not blamed for earlier restarts. */
+  /** Resets the flapping history of units that were restarted with a new file or credential. */
   #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
     for (const { unit, checkpoint } of inputs) {
       const hasJob = awaited.has(unit) || ended.has(unit);

@@ -15,10 +15,10 @@ export interface PublisherOptions {
   readonly addresses?: Pick<OwnAddresses, 'isListed'>;
 }
 
-/** While a job is younger than this, the unit's state is not published: the job ends soon. */
+/** A unit's state is not published while its job is younger than this, since most jobs end soon. */
 const youngJobMs = 1_000;
 
-/** A stop waits this long at most for etcd to take its announcement. */
+/** How long a stop waits at most for its announcement to be written to etcd. */
 const announceMs = 1_000;
 
 /**
@@ -27,7 +27,7 @@ const announceMs = 1_000;
  */
 export class Publisher {
   readonly #options: PublisherOptions;
-  /** The session in which the states were published. null: all have to be published again. */
+  /** The lease session in which the states were published. Null if all must be published again. */
   #session: string | null = null;
   /** The states in etcd. */
   #published = new Map<string, PublishedState>();
@@ -50,7 +50,7 @@ export class Publisher {
     const { registry, clock, log } = this.#options;
     await this.#observed.update(inputs, events);
     const session = registry.session();
-    // A new session begins with all states.
+    // A new session has to begin by publishing all states, which a partial pass cannot do.
     if (session === null || (events.isPartial && session !== this.#session)) return false;
     try {
       if (session !== this.#session) await this.#beginSession(session);
@@ -70,9 +70,9 @@ export class Publisher {
   }
 
   /**
-   * Publishes that listed units are stopping, before systemd is asked to stop them. The leader then
-   * takes them out of their names. Never rejects.
-   * @param cut - the units that still have requests
+   * Publishes that units with a live address are stopping, before systemd is asked to stop them.
+   * The leader then withdraws their addresses. Never rejects.
+   * @param cut - the units whose stop will cut off open requests
    */
   async announceStops(units: readonly string[], cut: ReadonlySet<string>): Promise<void> {
     const { registry, clock, log, addresses } = this.#options;

@@ -15,7 +15,7 @@ interface Known {
   readonly jobInput: UnitInput | undefined;
 }
 
-/** Knows the triggers of this machine's timers. It asks systemd only after a sign of a change. */
+/** Tracks the triggers of this machine's timers. It asks systemd only after a sign of a change. */
 export class TimerStates {
   readonly #options: Options;
   readonly #known = new Map<string, Known>();
@@ -33,7 +33,7 @@ export class TimerStates {
     this.#known.delete(unit);
   }
 
-  /** @param ended - the units of which a job has ended since the last call */
+  /** Rereads the timers that may have changed. `ended` has the units whose job has just ended. */
   async update(inputs: readonly UnitInput[], ended: ReadonlySet<string>): Promise<void> {
     const timers = inputs.filter(
       ({ unit, checkpoint, loaded }) =>
@@ -77,16 +77,16 @@ function isAlike(a: UnitInput | undefined, b: UnitInput | undefined): boolean {
   );
 }
 
-/** Completes a reading with what systemd has forgotten since the one before. */
+/** Merges a new reading of a timer with the previous one, to keep what systemd has forgotten. */
 function nextState(known: Known | undefined, reading: TimerReading, input: UnitInput): TimerState {
   const isSameUnit = known?.input.checkpoint?.incarnation === input.checkpoint?.incarnation;
   const before = (isSameUnit ? known?.state : undefined) ?? {};
   const { stamp } = reading;
-  // Only the stamp tells of a trigger just before a stop.
+  // If the timer triggered just before it was stopped, only its stamp file shows that.
   const hasFired = (stamp ?? 0) > Math.max(before.stamp ?? Infinity, input.assignment?.stamp ?? 0);
   const last = reading.last ?? (hasFired ? stamp : before.last);
   const at = Math.max(reading.run?.at ?? before.run?.at ?? 0, last ?? 0);
-  // A result stays, because `systemctl reset-failed` would turn it into a success.
+  // Keep a known result, because `systemctl reset-failed` would turn it into a success.
   const isOver = before.run?.at === at && before.run.result !== 'running';
   const run = isOver ? before.run : { result: 'success', ...reading.run, at };
   // A time that is computed from the uptime differs a little with each reading.
