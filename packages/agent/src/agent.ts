@@ -262,17 +262,17 @@ export class Agent {
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const source = await this.#findSource();
+    const source = this.#etcdSource() ?? (await this.#offlineSource());
     if (source === null) return;
     const pass = await this.#begin(source, signal);
     const starts = await this.#planFirstStarts(pass);
-    if (starts.length > 0 && !signal.aborted) return this.#act(starts, pass);
+    if (starts.length > 0 && !signal.aborted) return this.#runTasks(starts, pass);
     const observation = await this.#observe(pass);
     if (observation === null) return;
     const isAllReported = await this.#report(pass, observation);
     const plan = await this.#plan(pass, observation);
     if (plan === null) return;
-    await this.#act(await this.#selectReady(pass, plan), pass);
+    await this.#act(pass, plan);
     this.#finish(pass, observation, plan, isAllReported);
   }
 
@@ -361,7 +361,7 @@ export class Agent {
   async #plan(pass: Pass, { inputs, loaded }: Observation): Promise<Plan | null> {
     const { registry, systemd, bootId } = this.#options;
     const { source, snapshot, checkpoints } = pass;
-    const isStopping = await this.#isStopping(inputs);
+    const isStopping = inputs.some(mayNeedStart) && (await systemd.isStopping());
     if (pass.signal.aborted) return null;
     const fenced = await systemd.fenced();
     // Publishing can take seconds, so the tasks have to be based on the current assignments.
@@ -390,21 +390,19 @@ export class Agent {
     return { snapshot: latest, inputs: present, facts: all, tasks };
   }
 
-  /** Returns the tasks that need not wait for a download, a credential, a port or clients. */
-  async #selectReady(
-    { checkpoints, texts }: Pass,
-    { tasks, inputs }: Plan,
-  ): Promise<readonly UnitTask[]> {
+  /** Carries out the tasks that need not wait for a download, a credential, a port or clients. */
+  async #act(pass: Pass, { tasks, inputs }: Plan): Promise<void> {
+    const { checkpoints, texts } = pass;
     const prepared = await this.#preparations.sort(tasks, inputs, texts);
     const serving = new Set(this.#states.unitsWhere(isServing));
     const context = { inputs, serving, checkpoints, texts, health: this.#health };
     const clear = await this.#ports.holdBackClashes(prepared, context);
     const sorted = await this.#ports.sort(await this.leaving.sort(clear, context), context);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
-    return sorted.ready;
+    await this.#runTasks(sorted.ready, pass);
   }
 
-  async #act(all: readonly UnitTask[], { source, checkpoints }: Pass): Promise<void> {
+  async #runTasks(all: readonly UnitTask[], { source, checkpoints }: Pass): Promise<void> {
     const tasks = all.slice(0, tasksPerPass);
     if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
     this.#health.beforeTasks(tasks);
@@ -462,18 +460,20 @@ export class Agent {
     };
   }
 
-  /** Returns null if there are no assignments that the agent may carry out now. */
-  async #findSource(): Promise<AssignmentSource | null> {
+  /** Returns null until the machine has registered, because it may be a clone of a live one. */
+  #etcdSource(): AssignmentSource | null {
     const { registry, offlineStart } = this.#options;
     if (!this.#wasRegistered && registry.session() !== null) {
       this.#wasRegistered = true;
       offlineStart?.forbid('it is registered');
     }
-    // Before the machine is registered, it may be a clone of another one that is alive.
-    if (this.#wasRegistered) {
-      return { reader: registry, plan: planUnit, isHeld: () => this.#isHeld() };
-    }
-    const reader = (await offlineStart?.reader()) ?? null;
+    if (!this.#wasRegistered) return null;
+    return { reader: registry, plan: planUnit, isHeld: () => this.#isHeld() };
+  }
+
+  /** Returns the cached assignments, or null if units may not be started without etcd now. */
+  async #offlineSource(): Promise<AssignmentSource | null> {
+    const reader = (await this.#options.offlineStart?.reader()) ?? null;
     return reader === null ? null : { reader, plan: planOffline, isHeld: () => true };
   }
 
@@ -490,13 +490,9 @@ export class Agent {
     this.#files = new Map(await this.#options.systemd.files());
     this.#filesReadAt = this.#options.clock.monotonic();
   }
+}
 
-  async #isStopping(inputs: readonly UnitInput[]): Promise<boolean> {
-    const mayStart = inputs.some(
-      ({ assignment, checkpoint, loaded }) =>
-        assignment?.desiredState === 'launched' &&
-        (!isUp(loaded) || isStartRequested(assignment, checkpoint)),
-    );
-    return mayStart ? await this.#options.systemd.isStopping() : false;
-  }
+function mayNeedStart({ assignment, checkpoint, loaded }: UnitInput): boolean {
+  if (assignment?.desiredState !== 'launched') return false;
+  return !isUp(loaded) || isStartRequested(assignment, checkpoint);
 }
