@@ -56,9 +56,7 @@ export class AutoPorts {
   #lookedAt = -Infinity;
   /** For each unit, the hash of a file that is already known to have `Ports=auto`. */
   readonly #neededFor = new Map<string, string>();
-  /**
-   * Units whose port another unit names explicitly. They get a new one as soon as they are down.
-   */
+  /** Units whose port another unit names. They get a new one as soon as they are down. */
   readonly #yielding = new Set<string>();
 
   /** @param onChange - called when the port in a checkpoint has changed */

@@ -21,9 +21,7 @@ export class Checkpoints {
   readonly #store: CheckpointStore;
   readonly #log: Pick<Log, 'warn'>;
   readonly #checkpoints = new Map<string, UnitCheckpoint>();
-  /**
-   * Notes are stored inside the checkpoints, but kept apart here, so that no plan depends on them.
-   */
+  /** Notes are stored in the checkpoints, but kept apart here so that no plan depends on them. */
   readonly #notes = new Map<string, RunNote>();
   readonly #ports = new Map<string, number>();
   readonly #unwritten = new Map<string, string>();
@@ -71,9 +69,7 @@ export class Checkpoints {
     return this.#notes.get(unit) ?? noNote;
   }
 
-  /**
-   * Stores what the agent has observed of a unit's runs. Like `keep`, it retries a failed write.
-   */
+  /** Stores what the agent has observed of a unit's runs. `retry` repeats a failed write. */
   async note(unit: string, note: RunNote): Promise<void> {
     this.#notes.set(unit, note);
     const checkpoint = this.#checkpoints.get(unit);

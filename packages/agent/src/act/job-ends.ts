@@ -9,9 +9,7 @@ import type { Checkpoints } from './checkpoints.ts';
  */
 const lostEndMs = 3_000;
 
-/**
- * Tracks the systemd jobs that the agent has requested, and records their results in checkpoints.
- */
+/** Tracks the jobs that the agent has requested, and records their results in checkpoints. */
 export class JobEnds {
   /** `AgentState` describes this map and the next one. */
   readonly awaited = new Map<string, AwaitedJob>();

@@ -168,9 +168,7 @@ export class Leaving {
     this.#proxies.follow(new Map(waiting.map(([unit, { routes }]) => [unit, routes])));
   }
 
-  /**
-   * Returns the drain settings of the units that may have clients, reading as few files as it can.
-   */
+  /** Returns the drain settings of units that may have clients. It reads as few files as it can. */
   async #readDrains(tasks: readonly UnitTask[], { inputs, texts }: Pass): Promise<Drains> {
     const { addresses, clock } = this.#options;
     if (addresses === undefined) return new Map();

@@ -119,9 +119,7 @@ export class OwnAddresses {
   }
 }
 
-/**
- * Returns a key that is the same for all interchangeable copies, such as a template's instances.
- */
+/** Returns a key that is equal for interchangeable copies, such as a template's instances. */
 function sharedName(unit: string): string {
   return networkNames(unit)?.group ?? unit;
 }

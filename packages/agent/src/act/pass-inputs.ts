@@ -60,9 +60,7 @@ export class UnitInputs {
     this.#marks = marks;
   }
 
-  /**
-   * Returns the inputs of all units with an assignment, checkpoint or file here, sorted by name.
-   */
+  /** Returns the inputs of all units with an assignment, checkpoint or file, sorted by name. */
   read(
     snapshot: AgentSnapshot,
     listed: ReadonlyMap<string, LoadedUnit>,

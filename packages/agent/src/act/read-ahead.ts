@@ -4,9 +4,7 @@ import type { UnitFileReader } from '../decide/unit-task.ts';
 /** With more new files than this, prefetching is skipped, because one round trip hardly matters. */
 const maxFiles = 20;
 
-/**
- * Prefetches the files of new assignments from etcd while the agent waits for systemd's unit list.
- */
+/** Prefetches the files of new assignments from etcd while systemd is listing its units. */
 export class ReadAhead {
   #newest: Revision = 0;
 

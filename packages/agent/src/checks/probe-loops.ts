@@ -99,9 +99,7 @@ export class ProbeLoops {
     return this.#probes.run(work);
   }
 
-  /**
-   * Makes one probe. A timeout is discarded if musterd stalled: the response may have been in time.
-   */
+  /** Makes one probe. It discards a timeout if musterd stalled, as the response may be unread. */
   async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
     const { check, text, route } = checked;

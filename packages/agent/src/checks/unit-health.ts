@@ -33,9 +33,7 @@ export interface HealthEvents {
   readonly texts: UnitFileReader | null;
 }
 
-/**
- * After this time any leader has seen a published crash, so that of a shorter run may replace it.
- */
+/** After this time the leader has seen a published crash, so a quicker crash may replace it. */
 const crashStaysMs = 60_000;
 
 /**
@@ -65,16 +63,12 @@ export class UnitHealth {
     if (texts !== null) await this.#files.read(inputs, texts);
   }
 
-  /**
-   * Returns whether an active service may have an unread check, so its state cannot be published.
-   */
+  /** Returns whether an active service's file is unread, so it is unknown if it has a check. */
   isUnknown(input: UnitInput): boolean {
     return isActive(input.loaded) && this.#files.isMissing(input);
   }
 
-  /**
-   * Returns the file that a service runs with, or null if it is unknown or the unit is no service.
-   */
+  /** Returns the file that a service runs with. Null if unknown, or if the unit is no service. */
   textOf(input: UnitInput): string | null {
     return this.#files.get(input)?.text ?? null;
   }
@@ -111,9 +105,7 @@ export class UnitHealth {
     this.#mounted.close();
   }
 
-  /**
-   * Returns the problem of a service that has lost its mounts, or null. Call it after `observe`.
-   */
+  /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
   async lostFiles(input: UnitInput, { checkpoints }: HealthEvents): Promise<Problem | null> {
     return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
   }
@@ -231,9 +223,7 @@ export class UnitHealth {
   }
 }
 
-/**
- * Returns a run's initial tally. `noted` is the result from an earlier check or musterd process.
- */
+/** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
 function firstCount(
   { key }: Checked,
   noted: (CheckTally & { key: string }) | null,

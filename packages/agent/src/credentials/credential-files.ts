@@ -2,9 +2,7 @@ import type { Revision } from '@muster/core';
 
 /** The credentials on this machine's disks. Each change is atomic. Calls must not overlap. */
 export interface CredentialFiles {
-  /**
-   * Returns all credentials that musterd has written, with the revision of the saved copy, or 0.
-   */
+  /** Returns each credential that musterd has written, with its saved copy's revision, or 0. */
   list(): Promise<ReadonlyMap<string, Revision>>;
   /** Installs a value for systemd. Returns false if a foreign file is in the way, which is kept. */
   install(name: string, value: Uint8Array): Promise<boolean>;

@@ -67,9 +67,7 @@ export class CredentialKeeper {
     });
   }
 
-  /**
-   * Resolves as soon as the signal aborts, without waiting for a pass, which is safe to abandon.
-   */
+  /** Runs until the signal aborts. It does not wait for a pass, which is safe to abandon. */
   async run(signal: AbortSignal): Promise<void> {
     const unsubscribe = this.onChange(() => this.#loop.kick());
     const forgetRuns = this.#options.runs?.onEnd(() => this.#loop.kick());
@@ -114,9 +112,7 @@ export class CredentialKeeper {
     return revision;
   }
 
-  /**
-   * Drops the secrets that podman already has from elsewhere. They take precedence over muster's.
-   */
+  /** Omits secrets that podman has from elsewhere, because they take precedence over muster's. */
   async #withoutSecretsOfPodman(named: CredentialNeeds): Promise<CredentialNeeds> {
     const needs: NamedCredential[] = [];
     for (const need of named) {
@@ -158,9 +154,7 @@ export class CredentialKeeper {
     );
   }
 
-  /**
-   * Updates the local value. Returns false if that fails but the unit can start with the old one.
-   */
+  /** Updates the local value. Returns false if that fails but the old one is good enough. */
   async #update(need: NamedCredential, record: Credential, required: Revision): Promise<boolean> {
     try {
       await this.#values.update(record);

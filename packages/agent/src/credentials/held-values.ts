@@ -2,9 +2,7 @@ import { messageOf, Mutex, StoreUnavailableError } from '@muster/core';
 import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
 import type { CredentialFiles } from './credential-files.ts';
 
-/**
- * Fetches a credential's value and the mod revision of its record. Returns null if it is not set.
- */
+/** Fetches a credential's value and its record's mod revision. Returns null if it is not set. */
 export type FetchValue = (
   name: string,
 ) => Promise<{ readonly value: Uint8Array; readonly revision: Revision } | null>;
@@ -51,18 +49,14 @@ export class HeldValues {
     return this.#inTurn(async (revisions) => [...revisions.keys()]);
   }
 
-  /**
-   * Installs the saved copy if needed. Returns its revision, 0 if unknown, or null without a file.
-   */
+  /** Installs the saved copy if needed. Returns its revision, 0 if unknown, or null if missing. */
   installed(name: string): Promise<Revision | null> {
     return this.#inTurn(async (revisions) =>
       (await this.#options.files.restore(name)) ? (revisions.get(name) ?? 0) : null,
     );
   }
 
-  /**
-   * Installs and saves the value of this record, or a newer one. Concurrent calls share a fetch.
-   */
+  /** Installs and saves this record's value, or a newer one. Concurrent calls share a fetch. */
   async update({ name, modRevision }: Credential): Promise<void> {
     await this.#fetches.get(name);
     if ((await this.installed(name)) === modRevision && !this.#unkept.has(name)) return;
@@ -88,9 +82,7 @@ export class HeldValues {
     return this.#linked.has(name);
   }
 
-  /**
-   * Removes a value if `isUnused`, which is called at the last moment, as a unit may have arrived.
-   */
+  /** Removes a value. `isUnused` is checked at the last moment, since a unit may have arrived. */
   remove(name: string, isUnused: () => boolean): Promise<void> {
     return this.#inTurn(async (revisions) => {
       if (!revisions.has(name) || !isUnused()) return;

@@ -7,9 +7,7 @@ const writePatterns = [
   /\b(?:cp|install|ln|mv)\s[^;|&]{1,500}\s((?:\/run|%t)\/credstore\/[\w.@%-]+)["']?\s*(?:$|[;&])/g,
 ];
 
-/**
- * Matches dependencies that may create a secret. The network targets are common and create none.
- */
+/** Matches dependencies that may create a secret, which the common network targets do not. */
 const secretHelper = /^(?!network(?:-online)?\.target$).*\.(?:service|mount|container|target)$/;
 
 /**

@@ -2,9 +2,7 @@ import { isActive } from '@muster/core';
 import { isUp } from './is-up.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
-/**
- * How long clients may cache a name: Go rereads the hosts file every 5 s, plus time to write it.
- */
+/** How long clients may cache a name. Go rereads the hosts file every 5 s; writing adds 1 s. */
 const nameCacheMs = 6_000;
 /**
  * The longest default drain while proxies queue requests for lack of a backend. They queue for 60
@@ -22,9 +20,7 @@ export interface Standing {
   readonly isOtherUp: boolean;
 }
 
-/**
- * The cautious assumption while addresses are unknown: the copy is listed, and another one is up.
- */
+/** The safe assumption while addresses are unknown: the copy is listed, and another one is up. */
 export const unknownStanding: Omit<Standing, 'isServing'> = { outSince: null, isOtherUp: true };
 
 /** Whether the proxies still use a copy that has routes. */
@@ -85,9 +81,7 @@ function clientsGoneAt(copy: DrainingCopy): number {
   return Math.max(copy.hasName ? nameUnusedAt(copy) : -Infinity, proxiesGoneAt(copy));
 }
 
-/**
- * Like `clientsGoneAt`, for proxies. An endless WebSocket must not make queued requests time out.
- */
+/** Like `clientsGoneAt`, for proxies. An open WebSocket must not make queued requests time out. */
 function proxiesGoneAt({ proxies, isDefault }: DrainingCopy): number {
   if (proxies?.isUsed !== true) return -Infinity;
   return isDefault && proxies.heldSince !== null ? proxies.heldSince + heldDrainMs : Infinity;

@@ -104,9 +104,7 @@ const request = (job: JobType | null, reason: string): RunRequest => ({
 const newCredentials = request('restart', 'new credentials');
 const noJob = request(null, 'assignment recorded');
 
-/**
- * Chooses the job for a launched unit. Returns null to wait for a restart that systemd has queued.
- */
+/** Chooses the job for a launched unit. Returns null to wait for a restart that is queued. */
 function requestForLaunched(
   input: UnitInput,
   assignment: Assignment,

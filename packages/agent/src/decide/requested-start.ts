@@ -10,9 +10,7 @@ export function isStartRequested(
   return (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
 }
 
-/**
- * Returns whether the leader has ordered the restart of an unhealthy run that is not yet handled.
- */
+/** Returns whether the leader's order to restart an unhealthy run is not yet carried out. */
 export function isCheckRestartOpen({ assignment, checkpoint }: UnitInput): boolean {
   return assignment?.restartOf !== undefined && assignment.restartOf !== checkpoint?.restartOf;
 }

@@ -111,9 +111,7 @@ function shownDownload(download: Download | undefined): Download | undefined {
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
-/**
- * Truncates the digests of trees. Deployers see all states, and could mount a tree by its digest.
- */
+/** Truncates tree digests, because deployers see all states and could mount a tree by its digest. */
 function withShortDigests(text: string): string {
   const stored = `(/trees/|/objects/|${storedImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');

@@ -19,9 +19,7 @@ interface Preparation extends Attempt {
   /** The task writes the unit file, so the providers prepare `text`. */
   readonly writes: boolean;
   readonly canceled: AbortController;
-  /**
-   * `reported` means that the applier knows of the failure. The retry follows after its backoff.
-   */
+  /** `reported` means that the applier knows of the failure, and will retry after a backoff. */
   state: 'running' | 'ready' | 'failed' | 'reported';
   download: Download | null;
   /** Why this attempt has failed or, while it runs, the one before it. */
@@ -58,9 +56,7 @@ export class Preparations {
     );
   }
 
-  /**
-   * Lets the failed preparations that use this provider be retried. Returns whether any existed.
-   */
+  /** Lets failed preparations that use this provider be retried. Returns whether any existed. */
   forgetFailures(provider: Provider): boolean {
     const failed = [...this.#all].filter(
       ([, { needs, state }]) =>
@@ -72,9 +68,7 @@ export class Preparations {
     return failed.length > 0;
   }
 
-  /**
-   * Starts the preparations that the tasks need, and sorts the tasks. Ready ones get their text.
-   */
+  /** Starts the preparations that tasks need, and sorts the tasks. Ready ones get their text. */
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
@@ -223,9 +217,7 @@ function hashToStart(task: UnitTask): string | null {
   return hashToPrepare({ ...task, isHealing: false });
 }
 
-/**
- * Caches the unit files of unfinished tasks, so that a waiting task does not read etcd each pass.
- */
+/** Caches the unit files of open tasks, so that a waiting task does not read etcd in each pass. */
 class TaskTexts {
   /** The texts, by hash. */
   readonly known = new Map<string, string>();

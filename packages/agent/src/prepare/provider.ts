@@ -10,13 +10,9 @@ export interface Provider {
   need(task: UnitTask, unit: PreparedUnit): Provide | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
   needForWritten?(task: UnitTask): Provide | null;
-  /**
-   * The result can go stale, so it is redone for each revision of a task and after later providers.
-   */
+  /** Set if the result can go stale. It is redone for each revision, and after later providers. */
   readonly expires?: true;
-  /**
-   * A background loop, run by the agent, that keeps the results current and removes unused ones.
-   */
+  /** A loop, run by the agent, that keeps the results current and removes unused ones. */
   readonly keeper?: {
     run(signal: AbortSignal): Promise<void>;
     /** Passes all units of this machine, and `acceptedAt` of their `AgentSnapshot`. */
@@ -34,9 +30,7 @@ export interface PreparedUnit {
   readonly assignment: Assignment | null;
 }
 
-/**
- * One step of a preparation. It must be repeatable and not affect running units. Users see errors.
- */
+/** A preparation step. It must be repeatable and leave running units alone. Users see its errors. */
 export type Provide = (attempt: Attempt) => Promise<void>;
 
 /** One attempt to make a unit ready. The providers work on it one after the other. */

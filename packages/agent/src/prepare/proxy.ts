@@ -29,9 +29,7 @@ export interface ProxyOptions {
   readonly log: Log;
 }
 
-/**
- * Has the proxy's files written before it starts, and tells `proxy` about the state of its unit.
- */
+/** Has the proxy's files written before it starts, and tells `proxy` the state of its unit. */
 export function proxyProvider(proxy: LocalProxy, options: ProxyOptions): Provider {
   const finder = new UnitFinder(proxy, options);
   return {

@@ -21,9 +21,9 @@ export interface AnalyzeOptions {
   readonly path: string | undefined;
   /** `systemd-analyze` is killed after this time. There are no findings then. */
   readonly limitMs: number;
-  /** Parent of the temporary directory for the unit files; default: the system's one. */
+  /** The parent of the temporary directory for the unit files. The default is the system's. */
   readonly directory?: string;
-  /** Default: `systemd-analyze`. */
+  /** The program to run instead of `systemd-analyze`. */
   readonly program?: string;
 }
 
@@ -42,15 +42,15 @@ export async function removeLeftovers(directory: string): Promise<void> {
   await Promise.all(names.map((name) => rm(join(directory, name), { recursive: true })));
 }
 
-/** The kernel limits the length of a command line. */
+/** The most files for one run, because the kernel limits the length of a command line. */
 const filesPerRun = 1_000;
 
 /**
  * Checks unit files with `systemd-analyze verify`. This does not run the programs in them. systemd
  * sees only these files, not the units of this machine, so the findings depend only on its version.
- * @param files - unit → text; invalid unit names are skipped
- * @returns unit → findings; empty when the program is missing or too slow
- * @throws when the files cannot be written
+ * @param files - the text of each unit; invalid unit names are skipped
+ * @returns the findings of each unit; none if the program is missing or times out
+ * @throws if the files cannot be written
  */
 export async function analyzeUnits(
   files: ReadonlyMap<string, string>,
@@ -120,8 +120,8 @@ async function analyzeOnce(
 }
 
 /**
- * Leaves out a refusal that `checkUnitFile` reports as well, and one that may be due to the check
- * itself: a template gets a made-up instance name, and a container may lack a machine id for `%m`.
+ * Drops systemd's refusal of a unit if `checkUnitFile` reports it too, or if the lint itself may
+ * have caused it: a template gets a made-up instance, and a container may lack a machine id (`%m`).
  */
 function withoutNeedlessRefusal(
   unit: string,

@@ -4,7 +4,7 @@ import { analyzeUnits, lintKey, removeLeftovers } from './analyze-units.ts';
 import type { AnalyzeOptions } from './analyze-units.ts';
 
 interface Options extends AnalyzeOptions {
-  /** Only for this linter, which removes files that an earlier process has left there. */
+  /** A directory for this linter alone, which removes what an earlier process has left there. */
   readonly directory: string;
   readonly log: Log;
 }
@@ -18,7 +18,7 @@ const maxCached = 5_000;
  */
 export class QueuedLinter implements UnitLinter {
   readonly #options: Options;
-  /** Key of a file → findings. */
+  /** The cached findings, by `keyOf` of the file. */
   readonly #findings = new Map<string, readonly SystemdFinding[]>();
   /** The files for the next run, by key. */
   #waiting = new Map<string, readonly [unit: string, text: string]>();

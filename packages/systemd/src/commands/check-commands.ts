@@ -37,7 +37,7 @@ interface CommandRequest {
   readonly timeoutMs: number;
 }
 
-/** `refused`: systemd could not start the command, for the `reason` that it gives. */
+/** How a check's command ended. `refused` means that systemd could not start it. */
 export type CommandEnd =
   | { readonly type: 'exited'; readonly exit: ProcessExit }
   | { readonly type: 'timeout' }
@@ -49,7 +49,7 @@ type JobOutcome = 'ended' | 'lost';
 interface Copy {
   readonly name: string;
   readonly socket: string;
-  /** The request that its file was written for. null: it has no file yet. */
+  /** The request that the unit file was written for, or null if there is no file yet. */
   written: CommandRequest | null;
 }
 
@@ -67,7 +67,7 @@ export class CheckCommands {
   readonly #copies = new WeakMap<AbortSignal, Copy>();
   /** The callback that waits for the start job of each oneshot service. */
   readonly #waiting = new Map<string, (outcome: JobOutcome) => void>();
-  /** null: no command has run yet. */
+  /** The D-Bus connection, which is null until the first command runs. */
   #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
 
   constructor(options: CheckCommandOptions) {
@@ -88,9 +88,9 @@ export class CheckCommands {
   }
 
   /**
-   * @param signal - kills the command, and removes the oneshot. Calls with one signal share it.
-   * @returns `output` is the beginning of what the command has written
-   * @throws when systemd does not answer, or a file cannot be written
+   * Runs a check's command, and returns how it ended and the beginning of its output.
+   * @param signal - kills the command and removes the oneshot, which calls with this signal share
+   * @throws if systemd does not respond, or a file cannot be written
    */
   async run(
     request: CommandRequest,
@@ -103,7 +103,7 @@ export class CheckCommands {
     const output = await receiveOutput(copy.socket);
     const end = this.#start(copy.name, request.timeoutMs, signal);
     await Promise.allSettled([end]);
-    // A reference that could not be removed ends with its connection.
+    // A failure is harmless, because systemd drops the reference when the connection closes.
     await Promise.allSettled([calls.call('UnrefUnit', 's', [copy.name])]);
     const written = await output.close();
     return { ...(await end), output: written };

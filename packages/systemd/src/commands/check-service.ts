@@ -4,9 +4,9 @@ import { deriveCopy } from './service-copy.ts';
 import type { Original } from './service-copy.ts';
 
 interface CheckCommand {
-  /** In the syntax of `ExecStart=`. */
+  /** The command line, in the syntax of `ExecStart=`. */
   readonly command: string;
-  /** The socket that gets the output. */
+  /** The path of the socket that receives the output. */
   readonly output: string;
   /** systemd ends the command after this time, even if musterd has died. */
   readonly limitMs: number;
@@ -43,7 +43,7 @@ export function checkService(
       KillSignal: 'SIGKILL',
       StandardOutput: `file:${escapeSpecifiers(output)}`,
       StandardError: 'inherit',
-      // This also silences what systemd itself logs about each start.
+      // This level also silences what systemd itself logs about each start.
       LogLevelMax: 'crit',
     },
   };

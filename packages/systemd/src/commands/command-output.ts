@@ -4,15 +4,15 @@ import { createServer } from 'node:net';
 import type { Socket } from 'node:net';
 
 const keptBytes = 200;
-/** A command that writes more is not read any further, and runs into its time limit. */
+/** Reading stops after this much output, so that the command blocks and times out. */
 const maxBytes = 1024 * 1024;
 
 export interface CommandOutput {
-  /** Closes the socket. @returns the beginning of what the command has written */
+  /** Closes the socket, and returns the beginning of what the command has written. */
   close(): Promise<Buffer>;
 }
 
-/** Listens for the output of a command. A file would let a talkative one fill /run. */
+/** Opens a Unix socket for a command's output. With a file, a noisy command could fill /run. */
 export async function receiveOutput(path: string): Promise<CommandOutput> {
   const sockets = new Set<Socket>();
   let first = Buffer.alloc(0);

@@ -3,7 +3,7 @@ import type { ProcessExit, UnitRun } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 
-/** systemd's messages that a process has ended, that a unit has failed, and that it has succeeded. */
+/** The journal ids of systemd's messages that a process exited, or a unit failed or succeeded. */
 const messages = {
   exit: '98e322203f7a4ed290d09fe03c09fe15',
   failure: 'd9b373ed55a64feb8242e02dbe79a49c',
@@ -12,7 +12,7 @@ const messages = {
 
 const timeoutMs = 2_000;
 
-/** Implements `Systemd.pastRun`. Never rejects. */
+/** Reads from the journal how a past run of a unit ended, or returns null. Never rejects. */
 export async function readLoggedEnd(
   { manager, env }: { readonly manager: ManagerKind; readonly env: Environment },
   unit: string,
@@ -23,7 +23,7 @@ export async function readLoggedEnd(
     '--output=json',
     '--lines=20',
     '--boot',
-    // Any process can log the other fields.
+    // Accept only messages from PID 1, because any process can forge the other fields.
     ...(manager === 'user' ? [] : ['_PID=1']),
     `${prefix}UNIT=${unit}`,
     ...(invocationId === null ? [] : [`${prefix}INVOCATION_ID=${invocationId}`]),

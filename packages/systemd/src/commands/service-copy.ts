@@ -2,17 +2,17 @@ import { lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
 import { unescapedName } from '@muster/core/files';
 
-/** A service of which a copy is made, and what systemd has chosen for it. */
+/** A service from which a temporary one is derived, with the user and slice it really has. */
 export interface Original {
   readonly unit: string;
   readonly file: UnitFile;
-  /** The property `User`. It may come from a drop-in, or with `DynamicUser=yes` from the unit's name. */
+  /** systemd's property `User`, which may come from a drop-in or from `DynamicUser=yes`. */
   readonly user: string;
-  /** The property `Slice`. */
+  /** systemd's property `Slice`. */
   readonly slice: string;
 }
 
-/** The options that say what the original runs, how it is supervised, and where its output goes. */
+/** The options that a derived service does not inherit: commands, supervision and output. */
 const ownOptions = new RegExp(
   `^(?:${[
     'Exec(?:Condition|Start|Stop|Reload).*|Type|ExitType|RemainAfterExit|SuccessExitStatus',
@@ -23,7 +23,7 @@ const ownOptions = new RegExp(
 );
 
 /**
- * Returns the name of a copy. It has the instance of the original, so that `%i` stays the same.
+ * Returns the name of a derived service. It keeps the instance, so that `%i` stays the same.
  * @param prefix - has to differ from that of every other unit
  */
 export function copyName(unit: string, prefix: string): string {
@@ -45,7 +45,7 @@ export function deriveCopy(original: Original, added: readonly UnitOption[]): Un
     value,
   });
   const isDynamic = isYes(lastOption(file, 'Service', 'DynamicUser'));
-  // systemd may have loaded another unit of this name, whose user must not replace the forced one.
+  // A confined unit keeps its forced user: systemd may have loaded another unit of this name.
   const isConfined = lastOption(file, 'X-Muster', 'Confined') !== null;
   const kept = file.options.filter(
     ({ section, name }) => section === 'Service' && !ownOptions.test(name),
@@ -82,7 +82,7 @@ function runtimeDirectories(options: readonly UnitOption[]): string[] {
     .map((word) => `%t/${word.replaceAll('"', '').replace(/:.*/, '')}`);
 }
 
-/** Replaces the specifiers that would give the name of the copy. @see systemd.unit(5) */
+/** Expands name specifiers such as `%n` as systemd would for `unit`. @see systemd.unit(5) */
 export function withNamesOf(unit: string, value: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const stem = instance === null ? prefix : `${prefix}@%i`;

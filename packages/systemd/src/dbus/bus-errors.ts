@@ -1,6 +1,6 @@
 import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
 
-/** D-Bus errors that say that the call got no answer. It may or may not have been carried out. */
+/** D-Bus errors that mean that a call got no response. It may or may not have been carried out. */
 const unavailable = new Set(
   [
     'NoReply',
@@ -16,7 +16,7 @@ const unavailable = new Set(
   ].map((name) => `org.freedesktop.DBus.Error.${name}`),
 );
 
-/** Translates a D-Bus error. @param what - the call, such as `StartUnit a.service` */
+/** Converts a D-Bus error. `what` describes the call, such as `StartUnit a.service`. */
 export function busError(
   what: string,
   error: { readonly name: string; readonly text: string },

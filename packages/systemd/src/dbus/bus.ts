@@ -8,7 +8,7 @@ export interface BusOptions extends ConnectionOptions {
   readonly matches?: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Called for every new connection. What was known before may be out of date. */
+  /** Called for each new connection, after which any cached state may be stale. */
   readonly onConnected?: () => void;
   readonly onLost?: () => void;
   readonly observer?: BusObserver | undefined;
@@ -28,8 +28,8 @@ const minPauseMs = 100;
 const maxPauseMs = 5_000;
 
 /**
- * A message bus that reconnects, with growing pauses, when the connection is lost. It never repeats
- * a call: if the connection breaks, the call fails, and may or may not have been carried out.
+ * A D-Bus client that reconnects with backoff when the connection is lost. It never retries a call:
+ * if the connection breaks, the call fails, and may or may not have been carried out.
  */
 export class MessageBusLink {
   readonly #options: BusOptions;
@@ -45,7 +45,7 @@ export class MessageBusLink {
   }
 
   /**
-   * Waits while a connection is being made. Between two attempts the call fails at once.
+   * Calls a method. It waits for a connection attempt, but fails at once between two attempts.
    * @throws {SystemdUnavailableError}
    * @throws {SystemdRefusedError}
    */

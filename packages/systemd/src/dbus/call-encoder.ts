@@ -2,17 +2,17 @@ import { MessageType } from 'dbus-next';
 import type { Message } from 'dbus-next';
 import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
 
-/** Positions in the header of a message. */
+/** Byte offsets of the body's length and the serial number in a D-Bus message header. */
 const bodyLengthAt = 4;
 const serialAt = 8;
-/** Each unit has a path of its own, so the number of headers needs a limit. */
+/** Bounds the cache of headers, which would otherwise grow with each unit's object path. */
 const maxHeaders = 64;
 
-/** Encodes calls whose arguments are all strings. dbus-next encodes each method's header once. */
+/** Encodes D-Bus calls that have only string arguments, reusing each method's cached header. */
 export class CallEncoder {
   readonly #headers = new Map<string, Buffer>();
 
-  /** Returns null for other messages. */
+  /** Returns the encoded call, or null if the message is not a call with only string arguments. */
   encode(message: Message): Buffer | null {
     const { type, serial, signature, flags, destination, path, member } = message;
     const body: readonly unknown[] = message.body;
@@ -32,7 +32,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && !value.includes('\0');
 }
 
-/** A string is its length, aligned to 4 bytes, then UTF-8 and a zero. */
+/** Appends the arguments to a header. A string is an aligned 4-byte length, UTF-8 and a zero. */
 function fillIn(header: Buffer, serial: number, body: readonly string[]): Buffer {
   const room = body.reduce((sum, text) => sum + 8 + Buffer.byteLength(text), header.length);
   const bytes = Buffer.allocUnsafe(room).fill(0);

@@ -13,12 +13,12 @@ export interface BusCall {
   readonly path: string;
   readonly interface: string;
   readonly member: string;
-  /** D-Bus signature of `body`. Absent: the method has no arguments. */
+  /** The D-Bus signature of `body`. It is omitted for a method without arguments. */
   readonly signature?: string;
   readonly body?: readonly unknown[];
   /**
-   * The call blocks the receiver, as a daemon-reload does. It may take 30 s, and calls that wait
-   * behind it get more time too. It is sent together with the other calls of this turn.
+   * Marks a call that blocks the receiver, as a daemon-reload does. Its timeout is 30 s, and calls
+   * behind it get more time too. It is batched with the other calls of this turn of the event loop.
    */
   readonly isSlow?: boolean;
 }
@@ -55,7 +55,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, plain(item)]));
 }
 
-/** Returns the body as plain data. If its signature shows that it already is, nothing is done. */
+/** Returns the body as plain data. Only variants and 64-bit numbers need a conversion. */
 function plainBody(message: Message): readonly unknown[] {
   const body: readonly unknown[] = message.body;
   return /[vxt]/.test(message.signature) ? body.map(plain) : body;
@@ -63,7 +63,7 @@ function plainBody(message: Message): readonly unknown[] {
 
 /**
  * One connection to a message bus. After its first failure it is dead, and all pending calls are
- * rejected. Every call has a time limit. A call that exceeds it ends the connection.
+ * rejected. Every call has a timeout, which also ends the connection.
  */
 export class BusConnection {
   readonly #bus: MessageBus;
@@ -103,16 +103,16 @@ export class BusConnection {
   }
 
   /**
-   * @returns the body of the answer, as plain data
-   * @throws {SystemdUnavailableError} when there was no answer; the connection is dead then
-   * @throws {SystemdRefusedError} when the answer is an error
+   * Calls a method, and returns the body of the response as plain data.
+   * @throws {SystemdUnavailableError} if there was no response; the connection is dead then
+   * @throws {SystemdRefusedError} if the response is an error
    */
   call(call: BusCall): Promise<readonly unknown[]> {
     const what = [call.member, ...(call.body ?? []).filter((item) => typeof item === 'string')];
     const described = what.join(' ');
     const isSlow = call.isSlow === true;
     if (isSlow) this.#slowCalls += 1;
-    // Jobs of one turn go out in one write, because systemd orders only those that are queued together.
+    // Send job requests in one write, because systemd orders only jobs that are queued together.
     if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
     const answer = this.#limited<readonly unknown[]>(
       described,
@@ -152,7 +152,7 @@ export class BusConnection {
     this.#fail('musterd closed it');
   }
 
-  /** Rejects and ends the connection if what `begin` starts does not settle within the limit. */
+  /** Runs `begin` with a timeout, which rejects the promise and closes the connection. */
   #limited<T>(
     what: string,
     limitMs: number,
@@ -164,7 +164,8 @@ export class BusConnection {
         return;
       }
       const onTime = (): void => {
-        // If this process was stopped for a while, the answer may have arrived. It is read first.
+        // If this process was paused, the response may be waiting. Let the event loop read it
+        // first.
         setImmediate(() => {
           if (!this.#pending.has(onDown)) return;
           if (this.#slowCalls > 0 && limitMs < slowLimitMs) timer = setTimeout(onTime, limitMs);
@@ -202,8 +203,8 @@ export class BusConnection {
   }
 
   /**
-   * If the bus refuses Hello because it has too many connections, dbus-next causes an unhandled
-   * rejection, which ends the process. This handler sees that answer first.
+   * Intercepts a refusal of Hello, as when the bus has too many connections. dbus-next would turn
+   * it into an unhandled rejection, which ends the process.
    */
   #guardHello(): void {
     const handlers = privatePart(this.#bus, '_methodReturnHandlers', Object);

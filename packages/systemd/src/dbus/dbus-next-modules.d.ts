@@ -12,7 +12,7 @@ declare module 'dbus-next/lib/dbus-buffer.js' {
     readonly buffer: Buffer;
     pos: number;
     read: (this: DBusBuffer, signature: string) => unknown[];
-    /** Goes on to the next multiple of 2^power bytes. */
+    /** Advances the position to the next multiple of 2^power bytes. */
     align(power: number): void;
     readInt32(): number;
   }

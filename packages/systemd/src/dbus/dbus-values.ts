@@ -1,6 +1,6 @@
 import { SystemdUnavailableError } from '@muster/core';
 
-/** An answer of another type than systemd's interface defines counts as no answer. */
+/** Checks that a D-Bus value is an array. A wrong type is treated as systemd being unavailable. */
 export function asArray(value: unknown): readonly unknown[] {
   if (Array.isArray(value)) return value;
   throw new SystemdUnavailableError('systemd answered with something that is not a list');

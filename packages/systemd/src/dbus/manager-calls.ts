@@ -9,7 +9,7 @@ const manager = { destination: service, path: managerPath, interface: managerInt
 
 export const jobRemovedMatch = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
 
-/** These signals tell of the end of a job, and of a new systemd on the bus. */
+/** The match rules for the signals that a job has ended, and that systemd has reconnected. */
 export const managerMatches = [
   jobRemovedMatch,
   `type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='${service}'`,
@@ -21,7 +21,7 @@ export const managerMatches = [
  */
 const maxParallelCalls = 100;
 
-/** The calls to systemd's manager, with a limit for parallel ones. */
+/** Calls the D-Bus methods of systemd's manager, and limits how many run in parallel. */
 export class ManagerCalls {
   readonly #bus: MessageBusLink;
   readonly #calls = new Semaphore({ maxPermits: maxParallelCalls });
@@ -30,7 +30,7 @@ export class ManagerCalls {
     this.#bus = bus;
   }
 
-  /** Makes a call outside the limit, which is only for calls that never come in large numbers. */
+  /** Bypasses the concurrency limit. Use it only for calls that never come in large numbers. */
   callUnlimited(member: string): Promise<readonly unknown[]> {
     return this.#bus.call({ ...manager, member });
   }
@@ -40,8 +40,8 @@ export class ManagerCalls {
   }
 
   /**
-   * Queues a job. If systemd is reloading, the answer takes long, so this counts as a slow call.
-   * Giving up early would lead to a second request.
+   * Queues a job. It gets the long timeout, because systemd responds late during a reload, and
+   * giving up early would lead to a second request.
    */
   job(verb: string, name: string): Promise<readonly unknown[]> {
     const call = { ...manager, member: verb, signature: 'ss', body: [name, 'replace'] };

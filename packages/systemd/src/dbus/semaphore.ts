@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core';
 
-/** The right to one place. `release` returns it and may be called more than once. */
+/** One slot of a `Semaphore`. `release` frees it, and may be called more than once. */
 export interface Permit {
   release(): void;
 }
@@ -8,7 +8,7 @@ export interface Permit {
 export interface SemaphoreOptions {
   /** The number of permits that can be held at the same time. */
   readonly maxPermits: number;
-  /** A permit that is held for longer no longer counts. Absent: permits never expire. */
+  /** A permit that is held longer than this is released. Without it, permits never expire. */
   readonly expiry?: { readonly ms: number; readonly clock: Clock };
 }
 

@@ -1,7 +1,7 @@
-/** The names of the oneshots that run the commands of checks begin with this. */
+/** The name prefix of the oneshot services that run the commands of health checks. */
 export const checkPrefix = 'muster-check-';
 
-/** The names of the units that `musterctl run` makes begin with this. */
+/** The name prefix of the units that `musterctl run` creates. */
 export const runPrefix = 'muster-run-';
 
 /** Returns the D-Bus object path of a unit. @see sd_bus_path_encode(3) */
@@ -15,12 +15,12 @@ export function unitPath(name: string): string {
   return `/org/freedesktop/systemd1/unit/${encoded.join('')}`;
 }
 
-/** Returns `service` for `web@1.service`. '': the name has no type. */
+/** Returns the suffix of a unit name, such as `service` for `web@1.service`. */
 export function unitType(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
-/** Returns `web@.service` for `web@1.service`. null: the name is not one of an instance. */
+/** Returns `web@.service` for `web@1.service`, or null if the unit is not an instance. */
 export function templateOf(name: string): string | null {
   const at = name.indexOf('@');
   const dot = name.lastIndexOf('.');
@@ -28,7 +28,7 @@ export function templateOf(name: string): string | null {
   return name.slice(0, at + 1) + name.slice(dot);
 }
 
-/** Returns the D-Bus interface with the property `Result`. null: the unit type has none. */
+/** Returns the D-Bus interface that has the unit's `Result`, or null if its type has none. */
 export function resultInterface(name: string): string | null {
   const type = unitType(name);
   if (!withResult.has(type)) return null;

@@ -7,9 +7,9 @@ const listSignature = `a(${rowSignature})`;
 
 const { read } = DBusBuffer.prototype;
 
-// dbus-next decodes each message at once. For a list of units it now hands over its reader instead,
-// as the only field of the only row. This holds for all connections, so the answer of every
-// ListUnits… method has to go through `UnitRows`.
+// Patch dbus-next so that it does not decode a list of units, but returns its reader as the only
+// field of the only row. This affects all connections, so the response of every ListUnits… method
+// has to go through `UnitRows`.
 DBusBuffer.prototype.read = function (signature) {
   return signature === listSignature ? [[[this]]] : read.call(this, signature);
 };
@@ -18,11 +18,11 @@ export interface UnitRow {
   readonly unit: LoadedUnit;
   /** The path of the unit's job, or `/`. */
   readonly jobPath: string;
-  /** The row as it was sent, with one character for each byte. */
+  /** The raw row, with one character for each byte, for comparing it with the next response. */
   readonly bytes: string;
 }
 
-/** Decodes answers of ListUnits. A row that is as in the answer before is the same object again. */
+/** Decodes responses of ListUnits. A row that has not changed is the same object as last time. */
 export class UnitRows {
   #known = new Map<string, UnitRow>();
 

@@ -8,10 +8,7 @@ export const serviceInterface = 'org.freedesktop.systemd1.Service';
 /** Reads one property of one unit. */
 type ReadProperty = (from: string, property: string) => Promise<unknown>;
 
-/**
- * Reads how the current or last run of a unit went. If it went well, this reads only two
- * properties.
- */
+/** Reads how the current or last run of a unit went. After a success it needs two properties. */
 export async function readRun(name: string, read: ReadProperty): Promise<UnitRun> {
   const withResult = resultInterface(name);
   const [invocation, answer] = await Promise.all([
@@ -31,7 +28,7 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
   ]);
   const main = exitOf(end.ExecMainCode, end.ExecMainStatus);
   const command = before ?? after;
-  // systemd ends the main process when a command of the start has failed, and the other way round.
+  // A failed start command ends the main process, and vice versa, so blame the earlier failure.
   const isCause =
     command !== null &&
     (main === null || main.status === 0 || command.at <= end.ExecMainExitTimestampMonotonic);
@@ -59,7 +56,7 @@ async function failedCommand(
 
 /** Properties of a service that did not end well. Times are µs of the monotonic clock. */
 export interface ServiceEnd {
-  /** si_code of the main process. 0: there was none. @see waitid(2) */
+  /** The si_code of the main process, or 0 if there was none. @see waitid(2) */
   readonly ExecMainCode: number;
   readonly ExecMainStatus: number;
   readonly ExecMainExitTimestampMonotonic: number;
@@ -70,7 +67,7 @@ export interface ServiceEnd {
   readonly ActiveState: string;
 }
 
-/** The largest 64-bit number arrives as null. For times, systemd means `infinity` by it. */
+/** Converts a D-Bus number. The largest one arrives as null, and means infinity to systemd. */
 function asNumber(value: unknown): number {
   return value === null ? Infinity : Number(value);
 }
@@ -114,7 +111,7 @@ export function wasStartLimitHit(end: ServiceEnd): boolean {
     end.ActiveState === 'failed' &&
     end.StartLimitBurst > 0 &&
     end.NRestarts >= end.StartLimitBurst &&
-    // Later versions of systemd can count the delay from a moment before they note the end.
+    // Allow for half the delay: newer systemd may start counting it before it records the exit.
     wait >= end.RestartUSec / 2
   );
 }
@@ -125,7 +122,7 @@ const codes: ReadonlyMap<number, ProcessExit['code']> = new Map([
   [3, 'dumped'],
 ]);
 
-/** @param siCode - 0: the process has not ended, or there was none */
+/** Converts a waitid(2) code and status. Returns null for 0, when no process has ended. */
 export function exitOf(siCode: number, status: number): ProcessExit | null {
   const code = codes.get(siCode);
   return code === undefined ? null : { code, status };

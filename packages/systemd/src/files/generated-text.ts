@@ -3,8 +3,8 @@ import { hash as digest } from 'node:crypto';
 const generatedMark = '# Generated from a Quadlet file.';
 
 /**
- * Puts a line before a generated service that ties it to its source. The generator cannot be run
- * again to check a file, because the order of its output changes.
+ * Prepends a checksum that ties a generated service to its Quadlet source. The generator cannot be
+ * run again to verify a file, because the order of its output changes.
  */
 export function markGenerated(service: string, sourceHash: string): string {
   return `${generatedMark} sha1=${digest('sha1', sourceHash + service)}\n${service}`;
@@ -14,12 +14,12 @@ export function isGenerated(text: string): boolean {
   return text.startsWith(generatedMark);
 }
 
-/** Like `markGenerated`, for a service whose paths of files lead to the store of this machine. */
+/** Like `markGenerated`, for a service whose `Files=` paths were rewritten for this machine. */
 export function markAdapted(service: string, sourceHash: string): string {
   return `# Adapted to the files on this machine. sha1=${digest('sha1', sourceHash + service)}\n${service}`;
 }
 
-/** Returns whether the text has this hash, or was made of the text that has it. */
+/** Returns whether the text has this hash, or was generated or adapted from a text that has it. */
 export function matchesHash(text: string, hash: string): boolean {
   if (digest('sha1', text) === hash) return true;
   const service = text.slice(text.indexOf('\n') + 1);

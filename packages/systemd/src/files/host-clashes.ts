@@ -5,9 +5,9 @@ import { hasPrefix, ownDirectories, prefixOf } from '@muster/core/confinement';
 import { checkPrefix, runPrefix } from '../dbus/unit-names.ts';
 import { readOwnFile } from './unit-files.ts';
 
-/* A confined project owns the names with its prefix in the cluster, but a host may have them too. */
+/* A confined project owns all names with its prefix, but the host may already use such names. */
 
-/** @see systemd.unit(5) */
+/** The directories in which systemd looks for units. @see systemd.unit(5) */
 const loadPath = [
   ...['system', 'system.control', 'system.attached'].flatMap((name) => [
     `etc/systemd/${name}`,
@@ -20,8 +20,8 @@ const loadPath = [
 const dynamicUsers = { first: 61_184, last: 65_519 };
 
 /**
- * Returns a sentence if the host has a unit with the prefix, which the project could start or read.
- * A drop-in counts too, because it could undo the sandbox.
+ * Returns an error message if the host has a unit with the project's prefix, which the project
+ * could start or read. A drop-in counts too, because it could undo the sandbox.
  */
 export function unitClash(project: string, root = '/'): string | null {
   const found = unitPaths(root).find(
@@ -31,7 +31,7 @@ export function unitClash(project: string, root = '/'): string | null {
   return `this machine has ${found} of its own, but names with ${prefixOf(project)} belong to a confined project: rename or remove it`;
 }
 
-/** Returns a sentence if systemd would hand a directory of the host over to the project. */
+/** Returns an error message if systemd would hand a directory of the host to the project. */
 export function directoryClash(
   project: string,
   directories: readonly string[],
@@ -41,7 +41,8 @@ export function directoryClash(
   const taken = directories.find((path) => !isFreeOrDynamic(join(root, path)));
   if (taken !== undefined)
     return `this machine has ${taken} of its own: choose another directory, or have it moved away`;
-  // The directory of another dynamic user looks like the project's, and one in /run may come later.
+  // Search the host's units too: another dynamic user's directory looks like the project's, and one
+  // in /run may not exist yet.
   for (const path of unitPaths(root)) {
     const unit = basename(path, '.d');
     const isOwn = [prefixOf(project), runPrefix, checkPrefix].some((own) => unit.startsWith(own));
@@ -54,7 +55,7 @@ export function directoryClash(
   return null;
 }
 
-/** For a dynamic user, systemd keeps a directory below `private`, unless it is in /run. */
+/** Returns whether a path is unused, or is owned by a dynamic user or links into `private`. */
 function isFreeOrDynamic(path: string): boolean {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return true;
@@ -64,7 +65,7 @@ function isFreeOrDynamic(path: string): boolean {
   return resolve(top, readlinkSync(path)) === join(top, 'private', basename(path));
 }
 
-/** Returns the directories that a file names, each without what is below the project's name. */
+/** Returns the state, cache, log and runtime directories of a unit file, without subdirectories. */
 function directoriesIn(path: string, unit: string, project: string): string[] {
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const text = isFile ? readFileSync(path, 'utf8') : '';

@@ -14,7 +14,7 @@ export function foreignDirectories(
 }
 
 /**
- * Returns a sentence that says why muster cannot use this unit name here. null: it can.
+ * Returns a message if the host has a unit or template of this name, otherwise null.
  * @param directories - the host's directories on the load path
  */
 export function hostUnitConflict(name: string, directories: readonly string[]): string | null {
@@ -31,13 +31,13 @@ export function hostUnitConflict(name: string, directories: readonly string[]): 
   return null;
 }
 
-/** From this many questions on, listing the directories is cheaper than looking for each name. */
+/** From this many lookups on, listing the directories is cheaper than checking each name. */
 const minBatch = 5;
 const batches = new WeakMap<readonly string[], { size: number; names: Set<string> | null }>();
 
 /**
- * Returns all names in the directories while many units are handled at once, and else null. The
- * names are forgotten before the process waits for anything.
+ * Returns all names in the directories if many units are looked up in a row, otherwise null. The
+ * cached listing is dropped in the next microtask, so it cannot go stale.
  */
 function namesForBatch(directories: readonly string[]): ReadonlySet<string> | null {
   const batch = batches.get(directories) ?? { size: 0, names: null };
@@ -57,7 +57,7 @@ function listNames(directories: readonly string[]): Set<string> | null {
     );
     return new Set(existing.flatMap((path) => readdirSync(path)));
   } catch {
-    // A directory that cannot be listed may still answer for single names.
+    // Fall back to single lookups, which can work in a directory that cannot be listed.
     return null;
   }
 }

@@ -14,7 +14,7 @@ import type { InstallLink } from '@muster/core';
 import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
 import { replaceFile, writingTo } from './replace-file.ts';
 
-/** systemd ignores a directory with this name. */
+/** The directory in which muster records its links. systemd ignores it because of the name. */
 const recordsName = '.muster-links';
 const reloadMark = '.reload-due';
 const temporary = '.temporary';
@@ -77,7 +77,7 @@ export class InstallLinks {
     };
   }
 
-  /** Returns the unit that has this alias through a link of muster. null: none has it. */
+  /** Returns the unit for which muster has created this alias, or null. */
   unitOf(alias: string): string | null {
     for (const [unit, paths] of this.#paths) if (paths.has(alias)) return unit;
     return null;
@@ -99,12 +99,12 @@ export class InstallLinks {
     return true;
   }
 
-  /** Makes the missing links and removes none. */
+  /** Creates the unit's missing links, and removes none. */
   make(unit: string, links: readonly InstallLink[]): void {
     const required = this.#own(unit, links);
     const paths = new Set([...(this.#paths.get(unit) ?? []), ...required.map(({ path }) => path)]);
     const missing = required.filter(({ path }) => this.#linkAt(path) === null);
-    // A musterd that starts on a full /run must not need to write what is recorded already.
+    // Write the record only if it grows, so that musterd can start while /run is full.
     if (paths.size > (this.#paths.get(unit)?.size ?? 0)) this.#record(unit, paths);
     if (missing.length === 0) return;
     this.#recordChange();
@@ -115,8 +115,7 @@ export class InstallLinks {
   }
 
   /**
-   * Removes the other links of the unit. A link that now has another target belongs to the host and
-   * stays.
+   * Removes the unit's links except these. A link with a changed target is the host's and stays.
    */
   removeExcept(unit: string, links: readonly InstallLink[]): void {
     const paths = this.#paths.get(unit);
@@ -141,7 +140,7 @@ export class InstallLinks {
     });
   }
 
-  /** Returns the target of the link at a path. '': something else is there. null: nothing is. */
+  /** Returns the target of the link at a path, '' if it is not a link, or null if it is missing. */
   #linkAt(path: string): string | null {
     const found = lstatSync(join(this.#directory, path), { throwIfNoEntry: false });
     if (found === undefined) return null;
@@ -199,7 +198,7 @@ function targetOf(unit: string, path: string): string {
   return path.includes('/') ? `../${unit}` : unit;
 }
 
-/** @returns whether the directory is gone */
+/** Removes a directory if it is empty, and returns whether it is gone. */
 function removeIfEmpty(directory: string): boolean {
   try {
     rmdirSync(directory);

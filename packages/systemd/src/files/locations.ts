@@ -9,7 +9,7 @@ export type ManagerKind = 'system' | 'user';
 /** The environment variables of this process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** @throws {InvalidInputError} */
+/** Returns the D-Bus address of a service manager. @throws {InvalidInputError} */
 export function defaultBusAddress(manager: ManagerKind, env: Environment): string {
   if (manager === 'system') {
     return env['DBUS_SYSTEM_BUS_ADDRESS'] ?? 'unix:path=/run/dbus/system_bus_socket';
@@ -47,7 +47,7 @@ export function namesOfThisMachine(): MachineNames {
   return { hostname: hostname(), machineId };
 }
 
-/** Returns the values of the specifiers that paths have, and that do not depend on the unit. */
+/** Returns the values of the path specifiers that do not depend on the unit, such as `%t`. */
 export function machineSpecifiers(of: {
   readonly manager: ManagerKind;
   readonly env: Environment;

@@ -12,14 +12,14 @@ import { replaceFile, writingTo } from './replace-file.ts';
 
 export const portFileHeader = '\n# Added by muster: it gets its port as $PORT.\n';
 
-/** Adds the environment file after all others, so that it wins, if the unit has `Ports=auto`. */
+/** Adds the environment file for `Ports=auto`. It comes last, so that it overrides all others. */
 export function addPortFile(name: string, text: string, directory: string): string {
   if (!factsOf(name, text).hasAutoPort) return text;
   const path = escapeSpecifiers(portPath(directory, name));
   return `${text}${portFileHeader}[Service]\nEnvironmentFile=${path}\n`;
 }
 
-/** See `UnitPorts.given`. */
+/** Returns the port of each unit that has an environment file for `Ports=auto`. */
 export function readPorts(directory: string): Map<string, number> {
   const folder = `${directory}/port`;
   const ports = new Map<string, number>();
@@ -31,7 +31,7 @@ export function readPorts(directory: string): Map<string, number> {
   return ports;
 }
 
-/** See `UnitPorts.set`. @throws {CannotWriteError} */
+/** Writes a unit's port file, or removes it if `port` is null. @throws {CannotWriteError} */
 export function writePort(directory: string, name: string, port: number | null): void {
   const path = portPath(directory, name);
   if (port === null) return writingTo(path, () => rmSync(path, { force: true }));
@@ -39,7 +39,7 @@ export function writePort(directory: string, name: string, port: number | null):
   replaceFile(path, `# ${name}\nPORT=${port}\n`, { temporary: `${path}.new`, mode: 0o644 });
 }
 
-/** The name is hashed, because systemd treats the path as a pattern. */
+/** Returns the path of a unit's port file. It is hashed, because systemd treats it as a glob. */
 function portPath(directory: string, name: string): string {
   return `${directory}/port/${digest('sha1', name)}`;
 }

@@ -7,7 +7,7 @@ import { messageOf, MusterError } from '@muster/core';
 export class CannotWriteError extends MusterError {
   readonly code = 'cannot-write';
 
-  /** Names the path, which Node's own error for a full disk does not. */
+  /** Wraps a system error with the path, which Node's own error for a full disk omits. */
   static of(path: string, cause: unknown): CannotWriteError {
     const errno: unknown = isNativeError(cause) ? Reflect.get(cause, 'errno') : undefined;
     const known = typeof errno === 'number' ? getSystemErrorMap().get(errno) : undefined;
@@ -52,7 +52,7 @@ export function replaceFile(
   });
 }
 
-/** `rewriteFile` adds this to the path for its spare file. */
+/** The suffix of the spare file that `rewriteFile` keeps beside its target. */
 export const spareSuffix = '.spare';
 
 /**

@@ -39,7 +39,7 @@ export function addRunGate(name: string, text: string, directory: string): strin
     ...gate.unit,
     '[Service]',
     ...gate.service,
-    // The list is begun anew, because the mark has to move before any command of the job runs.
+    // Reset the list, because the mark has to be renamed before any command of the job runs.
     'ExecStartPre=',
     ...[gate.begin, ...ownCommands].map((each) => `ExecStartPre=${each}`),
     `ExecStartPost=${gate.succeed}`,
@@ -49,7 +49,7 @@ export function addRunGate(name: string, text: string, directory: string): strin
 }
 
 function renamingGate(path: string): Gate {
-  // With `+`, neither `User=` nor a sandbox applies. With `command -p`, the unit's PATH does not.
+  // `+` bypasses `User=` and the sandbox, and `command -p` ignores the unit's PATH.
   const shell = (script: string): string => `+/bin/sh -c '${script}' muster-once "${path}"`;
   const move = (from: RunStage, to: RunStage): string => `command -p mv "$$1.${from}" "$$1.${to}"`;
   return {
@@ -61,7 +61,7 @@ function renamingGate(path: string): Gate {
   };
 }
 
-/** See `Systemd.runMark`. */
+/** Returns the run id and stage of a `Once=yes` job, or null if it has no mark. */
 export function readRunMark(directory: string, name: string): RunMark | null {
   const path = markPath(directory, name);
   const mark = readMarkFile(path);
@@ -83,7 +83,7 @@ interface MarkPlaces {
   readonly stateDirectory?: string;
 }
 
-/** See `Systemd.setRunMark`. @throws {CannotWriteError} */
+/** Sets the mark of a `Once=yes` job, or removes it if null. @throws {CannotWriteError} */
 export function writeRunMark(
   directory: string,
   name: string,
@@ -109,14 +109,14 @@ export function writeRunMark(
   replaceFile(`${path}.${mark.stage}`, `${mark.run}\n`, { temporary: `${path}.new`, mode: 0o644 });
 }
 
-/** Other jobs need no stages on the disk, and have to run even if it is full. */
+/** Only confined jobs get stage files on disk. Others have to run even if the disk is full. */
 function mayBeConfined(name: string, unitDirectory: string | undefined): boolean {
   if (unitDirectory === undefined) return true;
   const text = unlessMissing(() => readFileSync(`${unitDirectory}/${name}`, 'utf8'));
   return text === null || readMark(text) !== null;
 }
 
-/** The name is hashed, because it may be too long for a suffix, or contain a backslash. */
+/** Returns a mark's path. The name is hashed, since it may be too long or have a backslash. */
 function markPath(directory: string, name: string): string {
   return `${directory}/once/${digest('sha1', name)}`;
 }

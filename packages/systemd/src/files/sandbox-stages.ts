@@ -24,12 +24,12 @@ import type { RunStage } from '@muster/core';
 const inside = '/run/muster-once';
 const latestFirst = ['succeeded', 'failed', 'begun'] as const;
 
-/** Only root can enter the outer folder, so the files are open to nobody but the job. */
+/** Only root can enter this parent folder, so only the job can reach the files inside. */
 const outer = (mark: string): string => `${mark}.sandbox`;
 const folder = (mark: string): string => `${outer(mark)}/stages`;
 const onDisk = (mark: string, state: string): string => resolve(state, 'once', basename(mark));
 
-/** The lines that a job gets besides the tests of its mark, and the commands that note its stages. */
+/** The extra unit-file lines of a `Once=yes` job, and the commands that record its stages. */
 export interface Gate {
   readonly unit: readonly string[];
   readonly service: readonly string[];
@@ -46,7 +46,8 @@ export function sandboxGate(mark: string): Gate {
       `AssertFileNotEmpty=!${folder(mark)}/begun`,
     ],
     service: [`BindPaths=-"${folder(mark)}":${inside}`],
-    // The job writes before it looks, and musterd withdraws before it looks, so one sees the other.
+    // The job writes `begun` before it tests `permitted`, and musterd removes `permitted` before it
+    // tests `begun`, so at least one of them sees the other.
     begin: shell('test ! -s begun && echo >begun && { test -e permitted || ! : >begun; }'),
     succeed: shell('test -s begun && echo >succeeded'),
     // The folder is gone if the mark was replaced before the job has been stopped.
@@ -70,7 +71,7 @@ export function withdrawInSandbox(mark: string): void {
   rmSync(`${folder(mark)}/permitted`, { force: true });
 }
 
-/** Returns undefined unless a confined job has begun. */
+/** Returns the latest stage that a confined job has recorded, or undefined if it has not begun. */
 export function stageInSandbox(mark: string): RunStage | undefined {
   return latestFirst.find(
     (stage) => (statSync(`${folder(mark)}/${stage}`, { throwIfNoEntry: false })?.size ?? 0) > 0,

@@ -25,12 +25,12 @@ import { matchesHash } from './generated-text.ts';
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
 const markerLine = (hash: string): string =>
   `# Written by muster, do not edit: it will be overwritten. sha1=${hash}\n`;
-/** systemd ignores files with such names. */
+/** The prefix of temporary files, which systemd ignores because of the leading dot. */
 const temporaryPrefix = '.muster-tmp-';
 
 interface FileState {
   readonly stamp: string;
-  /** '': muster's file, but its content was changed. null: the file is not muster's. */
+  /** The hash in the header. It is '' if the file was edited, and null if it is not muster's. */
   readonly hash: string | null;
   /** Whether the file binds its unit to the lease. */
   readonly isBound: boolean;
@@ -44,7 +44,7 @@ interface FileState {
  */
 export class UnitFiles {
   readonly directory: string;
-  /** What was read of each existing file, by name. */
+  /** The cached state of each existing file, by name. */
   #known = new Map<string, FileState>();
   /** muster's units whose files bind them to the lease. */
   #bound = new Set<string>();
@@ -98,7 +98,7 @@ export class UnitFiles {
     if (!written.includes('RefuseManual')) return;
     const text = originalText(written);
     const composed = composeText(name, text, this.#guardDirectory);
-    // A unit that becomes lease-bound needs the guard first, so its file is not changed here.
+    // Skip a file that would become lease-bound, because that needs the guard to run first.
     const isSameOtherwise = hasAddition(composed) === hasAddition(written);
     if (!matchesHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
@@ -184,8 +184,8 @@ export class UnitFiles {
   }
 
   /**
-   * Returns the hash of each own unit file. '': the file or one of its links was changed. Only
-   * files with a new time stamp are read.
+   * Returns the hash of each of muster's unit files, or '' if the file or one of its links was
+   * changed. Only files with a new time stamp are read.
    */
   list(): ReadonlyMap<string, string> {
     const hashes = new Map<string, string>();
@@ -204,13 +204,13 @@ export class UnitFiles {
     return hashes;
   }
 
-  /** null: there is something that is not muster's. undefined: there is nothing. */
+  /** Returns the file's hash, null if it is not muster's, or undefined if there is no file. */
   #hashAt(name: string): string | null | undefined {
     const found = lstatSync(`${this.directory}/${name}`, { throwIfNoEntry: false });
     return found === undefined ? undefined : this.#hashOf(name, found);
   }
 
-  /** Returns the original text of muster's file. null: there is none, or it was changed. */
+  /** Returns the original text of muster's file, or null if it is missing or was edited. */
   #textOf(name: string): string | null {
     const hash = this.#hashAt(name);
     if (hash === undefined || hash === null || hash === '') return null;
@@ -218,10 +218,7 @@ export class UnitFiles {
     return originalText(content.slice(markerLine(hash).length));
   }
 
-  /**
-   * Returns the links for the `[Install]` section, or a sentence that says why they are not
-   * possible.
-   */
+  /** Returns the links for the `[Install]` section, or a message if they cannot be made. */
   #linksOf(name: string, text: string): readonly InstallLink[] | string {
     // Most units have no such section and need not be parsed.
     if (!/^\[Install\]$/m.test(text)) return [];
@@ -234,7 +231,7 @@ export class UnitFiles {
     }
   }
 
-  /** Returns a sentence that says why an alias is not available. null: all are. */
+  /** Returns a message if one of the unit's aliases is taken, otherwise null. */
   #takenAlias(
     name: string,
     links: readonly InstallLink[],
@@ -261,7 +258,7 @@ export class UnitFiles {
     return describe(join(this.directory, name), name);
   }
 
-  /** null: the file is not muster's. */
+  /** Returns an existing file's hash, from the cache if possible. Null if it is not muster's. */
   #hashOf(name: string, found: Stats): string | null {
     if (!found.isFile()) return null;
     const stamp = stampOf(found);
@@ -278,7 +275,7 @@ export class UnitFiles {
     else this.#bound.delete(name);
   }
 
-  /** Reads only the first line of a file that is not muster's. */
+  /** Reads and verifies a unit file. Of a foreign file it reads only the first line. */
   #read(name: string): Omit<FileState, 'stamp'> {
     const path = join(this.directory, name);
     const hash = readMarker(path);
@@ -309,7 +306,7 @@ export class UnitFiles {
   }
 }
 
-/** Returns a file of muster without the lines that it adds. null: there is none. */
+/** Returns the hash and original text of a unit file, or null if muster did not write it. */
 export function readOwnFile(path: string): { hash: string; text: string } | null {
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const hash = isFile ? readMarker(path) : null;
@@ -317,7 +314,7 @@ export function readOwnFile(path: string): { hash: string; text: string } | null
   return { hash, text: originalText(readFileSync(path, 'utf8').slice(markerLine(hash).length)) };
 }
 
-/** The copy of a run needs the guard even after its original has left the machine. */
+/** Detects a lease-bound service of `musterctl run`, which may outlive its original unit. */
 function isBoundCopy(path: string): boolean {
   return readFileSync(path, 'utf8').includes(`\nBindsTo=${guardName}\n`);
 }
@@ -326,7 +323,7 @@ function stampOf(found: Stats): string {
   return `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`;
 }
 
-/** Returns the hash in the first line. null: the file is not muster's. */
+/** Returns the hash in the file's first line, or null if muster did not write the file. */
 function readMarker(path: string): string | null {
   const head = Buffer.alloc(markerLine('0'.repeat(40)).length);
   const descriptor = openSync(path, 'r');

@@ -20,7 +20,7 @@ export interface Inhibitor {
 export interface HostSystem {
   /** In ms since the epoch. */
   bootedAt(): Promise<number>;
-  /** The version that update_engine has installed. null: there is none, or it does not run. */
+  /** The OS version that update_engine has staged. Null if there is none, or it does not run. */
   stagedVersion(): Promise<string | null>;
   failedUnits(): Promise<readonly string[]>;
   /** The locks that block a shutdown. Before systemd 257, logind lets root pass them. */
@@ -49,11 +49,11 @@ function service(name: string, suffix = '.Manager'): Service {
 const messageBus = service('org.freedesktop.DBus', '');
 const systemd = service('org.freedesktop.systemd1');
 const logind = service('org.freedesktop.login1');
-/** The bus starts logind by the second name, which is an alias. */
+/** The names of logind's unit. D-Bus activation uses the second one, which is an alias. */
 const logindUnits = ['systemd-logind.service', 'dbus-org.freedesktop.login1.service'];
 const updateEngine = service('com.coreos.update1');
 
-/** It has its own connection: a service that hangs ends that, which must not disturb the agent. */
+/** Implements `HostSystem` with its own D-Bus connection, so a hang cannot affect the agent. */
 export class BusHostSystem implements HostSystem {
   readonly #bus: MessageBusLink;
 
@@ -100,7 +100,7 @@ export class BusHostSystem implements HostSystem {
     return this.#bus.close();
   }
 
-  /** Starts logind if it is installed, because locks outlast its restart. */
+  /** Returns whether logind is available. Starts it if needed, since locks outlast a restart. */
   async #hasLogind(): Promise<boolean> {
     if (await this.#runs(logind)) return true;
     const installed = asArray(await this.#call(messageBus, 'ListActivatableNames'));
@@ -111,7 +111,7 @@ export class BusHostSystem implements HostSystem {
       await this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
       return true;
     } catch (error) {
-      // systemd refuses to start it.
+      // A refusal means that systemd will not start logind.
       if (error instanceof SystemdRefusedError) return false;
       throw error;
     }

@@ -15,13 +15,13 @@ interface UnitHostOptions {
   readonly env: Environment;
   /** musterd's state and runtime directories. */
   readonly ownDirectories: readonly string[];
-  /** As in `UnitHost`. musterd keeps the names in it current, once it exists. */
+  /** The hosts file for units with their own root. Once it exists, musterd keeps it current. */
   readonly hostsFile: string;
-  /** Returns the file that has the names now. null: there is none. */
+  /** Returns the path of the file that currently has the cluster's names, or null. */
   readonly namesFile: () => string | null;
 }
 
-/** Opens this machine for the units that bring files. It reads nothing until it is asked. */
+/** Creates the `UnitHost` through which units with `Files=` inspect this machine. It is lazy. */
 export function localUnitHost(options: UnitHostOptions): UnitHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {
@@ -41,7 +41,7 @@ export function localUnitHost(options: UnitHostOptions): UnitHost {
       const command = ['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'];
       await runProgram(command, { env, timeoutMs: commandTimeoutMs });
     },
-    // musterd's own service may have a sandbox, in which everything is read-only.
+    // Look through PID 1's root, because musterd's own sandbox may make everything read-only.
     look: (path) =>
       look(manager === 'system' && existsSync('/proc/1/root/.') ? '/proc/1/root' : '', path),
     writtenText: (unit) => readIfThere(join(defaultUnitDirectory(manager, env), unit)),
@@ -77,7 +77,7 @@ async function look(root: string, path: string): ReturnType<UnitHost['look']> {
   }
 }
 
-/** A mount keeps its inode in use, so no later file gets that number. */
+/** Returns `device:inode`, '' if missing, or null on error. A mounted inode is never reused. */
 async function identityOf(path: string): Promise<string | null> {
   try {
     const { dev, ino } = await stat(path, { bigint: true });
@@ -87,7 +87,7 @@ async function identityOf(path: string): Promise<string | null> {
   }
 }
 
-/** @see proc_pid_mountinfo(5) */
+/** Returns whether the path is on a file system mounted `noexec`. @see proc_pid_mountinfo(5) */
 function isNoexec(path: string): boolean {
   let existing = path;
   while (!existsSync(existing)) existing = dirname(existing);

@@ -21,8 +21,7 @@ export class LeaseBoundUnits {
   /** Units that systemd may have loaded as lease-bound, even if their files have changed since. */
   readonly #loaded = new Set<string>();
   /**
-   * The lease-bound units that were active together with the guard in the last list. null: the
-   * guard was not active.
+   * The lease-bound units that were active in the last list, or null if the guard was not active.
    */
   #upBefore: readonly string[] | null = null;
   #wasGuardNeeded = false;
@@ -36,8 +35,8 @@ export class LeaseBoundUnits {
   }
 
   /**
-   * @param startGuard - resolves when the guard is active, or has refused to start without a lease.
-   * systemd stops a running unit as soon as it is bound to a unit that is not active.
+   * Writes a unit file. Before it binds an existing unit to the lease, it starts the guard: systemd
+   * stops a running unit as soon as it is bound to a unit that is not active.
    */
   async write(
     name: string,
@@ -126,10 +125,7 @@ export class LeaseBoundUnits {
       this.#guard.forgetFenced(name, note);
   }
 
-  /**
-   * @returns false: the marks cannot be written now. The caller still has to return its list of
-   * units.
-   */
+  /** Marks the units as fenced. Returns false instead of throwing, so that listing still works. */
   #tryToMark(units: readonly string[]): boolean {
     try {
       this.#guard.noteFenced(units);
@@ -144,7 +140,7 @@ export class LeaseBoundUnits {
     return [...this.#loaded].filter((name) => !this.files.bound.has(name));
   }
 
-  /** Forgets those units of `#unbound` that systemd has not loaded as lease-bound. */
+  /** Forgets the formerly lease-bound units for which `mayBeBound` is false. */
   #forgetUnless(mayBeBound: (name: string) => boolean): void {
     for (const name of this.#unbound()) if (!mayBeBound(name)) this.#loaded.delete(name);
     this.#updateGuard();
@@ -155,7 +151,7 @@ export class LeaseBoundUnits {
    * lease-bound unit can start, but everything else works.
    */
   #updateGuard(): void {
-    // A run may have got a bound copy since the files were last listed.
+    // List the files again, because `musterctl run` may have added a lease-bound service.
     if (this.#wasGuardNeeded && this.#loaded.size === 0) this.files.list();
     for (const name of this.files.bound) this.#loaded.add(name);
     this.#wasGuardNeeded = this.#loaded.size > 0;

@@ -31,7 +31,7 @@ export class LeaseGuard {
   readonly #options: LeaseGuardOptions;
   #deadlines: LeaseDeadlines | null = null;
   #isInstalled = false;
-  /** Whether the installed guard is that of this version. */
+  /** Whether the installed guard is the one of this musterd version. */
   #isCurrent = false;
 
   constructor(options: LeaseGuardOptions) {
@@ -56,7 +56,7 @@ export class LeaseGuard {
     const { directory, unitDirectory, systemctl } = this.#options;
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
-    // If /run is too full to replace the guard of another version, that one still needs deadlines.
+    // If /run is too full to replace an older version's guard, that guard still needs deadlines.
     this.#isInstalled ||= existsSync(join(unitDirectory, guardName));
     const isReplaced = replaceIfOther(join(directory, 'lease-guard'), guardScript);
     // The script of another version does not remove this file when it starts.
@@ -113,7 +113,7 @@ export class LeaseGuard {
     );
   }
 
-  /** @param time - the mark is removed only if it still has this time */
+  /** Removes a unit's fenced mark. With `time`, it does so only if the mark still has that time. */
   forgetFenced(unit: string, time?: number): void {
     if (!this.#isInstalled) return;
     if (time !== undefined && this.#markTime(unit) !== time) return;
@@ -126,8 +126,8 @@ export class LeaseGuard {
   }
 
   /**
-   * Without this file no lease-bound unit can start, and with an old one the guard stops them. A
-   * full /run must not cause that, so this uses `rewriteFile`.
+   * Writes the guard's `lease` file. Without it no lease-bound unit can start, and with a stale one
+   * the guard stops them. A full /run must not cause that, so this uses `rewriteFile`.
    */
   #writeDeadlines(): void {
     if (this.#deadlines === null) return;
@@ -137,7 +137,7 @@ export class LeaseGuard {
     rewriteFile(join(this.#options.directory, 'lease'), `${hundredths.join(' ').padEnd(40)}\n`);
   }
 
-  /** Returns the deadlines that an earlier musterd process wrote. null: there are none. */
+  /** Returns the deadlines that an earlier musterd process wrote, or null if there are none. */
   #readDeadlines(): LeaseDeadlines | null {
     const path = join(this.#options.directory, 'lease');
     if (statSync(path, { throwIfNoEntry: false }) === undefined) return null;
@@ -156,7 +156,7 @@ export class LeaseGuard {
   }
 }
 
-/** @returns whether the file was written */
+/** Writes the file unless it already has this content. Returns whether it was written. */
 function replaceIfOther(path: string, content: string): boolean {
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   if (isFile && readFileSync(path, 'utf8') === content) return false;

@@ -5,7 +5,7 @@ import { unitInterface } from '../dbus/unit-run.ts';
 
 const timeoutMs = 5_000;
 const checkIntervalMs = 10;
-/** This interval is longer, because each unit that is to start polls the guard by itself. */
+/** The poll interval for an ending guard. It is longer, because each starting unit polls. */
 const endingIntervalMs = 100;
 
 /**
@@ -23,9 +23,9 @@ export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<voi
 }
 
 /**
- * Waits while a guard that has decided to end is still active, but for some seconds at most. If the
- * lease is back at once, a unit could start under that guard, and systemd would stop it for good.
- * Afterwards, a start waits for a new guard.
+ * Waits a few seconds at most while a guard that has decided to end is still active. If the lease
+ * came back at once, a unit could otherwise start under that guard, and be stopped with it for
+ * good.
  * @param isEnding - returns false as soon as a new guard has started
  */
 export async function outlastGuard(

@@ -4,9 +4,9 @@ import type { UnitCounters } from '@muster/core';
 import type { ManagerKind } from '../files/locations.ts';
 import { unlessMissing } from '../programs/system-errors.ts';
 
-/* The files are those of the kernel's cgroup v2. They are in memory, so the reads are synchronous. */
+/* Reads the files of cgroup v2. They are in memory, so the reads are synchronous. */
 
-/** Returns the cgroup of a manager. A hybrid system has it in `unified`, where only CPU time is counted. */
+/** Returns a manager's cgroup. On a hybrid system it is in `unified`, and counts only CPU time. */
 export function managerCgroup(mount: string, manager: ManagerKind): string {
   const top = existsSync(join(mount, 'cgroup.controllers')) ? mount : join(mount, 'unified');
   if (manager === 'system') return top;
@@ -18,7 +18,7 @@ export function countsMemory(cgroup: string): boolean {
   return /\bmemory\b/.test(readIn(cgroup, 'cgroup.controllers') ?? '');
 }
 
-/** Yields name and cgroup of all units but slices. What a unit has made below its own cgroup is no unit. */
+/** Yields the name and cgroup of each unit but slices. It skips cgroups that a unit has made. */
 export function* unitCgroups(parent: string): Generator<[string, string]> {
   for (const entry of unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV') ??
     []) {
@@ -30,7 +30,7 @@ export function* unitCgroups(parent: string): Generator<[string, string]> {
   }
 }
 
-/** @param cgroup - undefined: the unit has none */
+/** Reads a cgroup's CPU, memory, task and I/O counters. All are null without a cgroup. */
 export function readCounters(cgroup: string | undefined): Omit<UnitCounters, 'unit' | 'oomKills'> {
   const read = (file: string): string | null =>
     cgroup === undefined ? null : readIn(cgroup, file);

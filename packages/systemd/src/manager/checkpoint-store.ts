@@ -15,7 +15,7 @@ export interface CheckpointStoreOptions {
 const suffix = '.json';
 const temporaryPrefix = '.tmp-';
 const maxPlainLength = 200;
-/** Files of equal size can be overwritten, which is much cheaper than replacing them. */
+/** Checkpoints are padded to this size, because overwriting a file is cheaper than replacing it. */
 const paddedBytes = 512;
 
 /** Stores checkpoints in one JSON file for each unit. Only one process may write them at a time. */
@@ -30,10 +30,7 @@ export class FileCheckpointStore implements CheckpointStore {
     this.#options = options;
   }
 
-  /**
-   * Loads the checkpoints of this boot. Those of another boot are removed, and so are temporary
-   * files.
-   */
+  /** Loads the checkpoints of this boot, and removes those of other boots and temporary files. */
   async load(): Promise<ReadonlyMap<string, UnitCheckpoint>> {
     this.#prepare();
     const { directory, bootId, log } = this.#options;
@@ -88,8 +85,8 @@ export class FileCheckpointStore implements CheckpointStore {
 }
 
 /**
- * The kernel makes a write within one page completely or not at all, even if the process is killed.
- * @returns false if the file has to be replaced instead
+ * Overwrites a small file in place, and returns false if that fails. The kernel applies a write
+ * within one page completely or not at all, even if the process is killed.
  */
 function overwrite(path: string, text: string): boolean {
   try {
@@ -100,10 +97,7 @@ function overwrite(path: string, text: string): boolean {
   }
 }
 
-/**
- * Returns a file name of at most 255 bytes. Long names get a hash, after `~`, which is in no unit
- * name.
- */
+/** Returns a file name of at most 255 bytes. A long name gets `~` (in no unit name) and a hash. */
 export function checkpointFileName(unit: string): string {
   const escaped = unit.replace(
     /[^A-Za-z0-9:_.@\\-]/gu,

@@ -14,9 +14,9 @@ export interface ExecWaitsOptions {
   readonly log: Log;
 }
 
-/** A wait costs a D-Bus call and some polling, which would slow a large launch down. */
+/** Larger batches of jobs skip the wait for exec, whose polling would slow a big launch down. */
 const maxBatchSize = 10;
-/** `Type=idle` or a slow lookup of `User=` can take longer. The end is then reported anyway. */
+/** The longest wait for exec. `Type=idle` or a slow lookup of `User=` can exceed it. */
 const limitMs = 2_000;
 
 /**
@@ -27,11 +27,11 @@ const limitMs = 2_000;
  */
 export class ExecWaits {
   readonly #options: ExecWaitsOptions;
-  /** Services whose next end is to be held back. */
+  /** The services whose next job result is to be delayed. */
   readonly #expected = new Set<string>();
-  /** A unit has several ends if systemd has merged requests into one job. */
+  /** The delayed job results of each unit. There are several if systemd has merged requests. */
   readonly #held = new Map<string, JobEnd[]>();
-  /** For each list of units that is on its way, the ends that were held since it was requested. */
+  /** For each pending request to list the units, the results that were delayed during it. */
   readonly #heldDuringLists = new Set<Map<string, JobEnd[]>>();
 
   constructor(options: ExecWaitsOptions) {
@@ -39,8 +39,8 @@ export class ExecWaits {
   }
 
   /**
-   * Call this before a job is requested. It ends the wait for the unit's last job. If that has the
-   * same type, its end is dropped, because it would be taken for the end of the new one.
+   * Call this before a job is requested. It releases the delayed result of the unit's last job, but
+   * drops one of the same type, because that would be mistaken for the result of the new job.
    */
   requesting(unit: string, type: JobEnd['type']): void {
     this.#release(unit, type);
@@ -48,18 +48,18 @@ export class ExecWaits {
     else this.#expected.delete(unit);
   }
 
-  /** @param batchSize - the number of jobs that were requested together */
+  /** Call this when systemd accepts a job. `batchSize` is how many were requested together. */
   accepted(unit: string, batchSize: number): void {
     if (batchSize > maxBatchSize) this.#expected.delete(unit);
   }
 
-  /** Call this if no end will come: the request was refused, or the unit is removed. */
+  /** Call this if no job result will come: the request was refused, or the unit is removed. */
   forget(unit: string): void {
     this.#options.skips.release(unit);
     this.#expected.delete(unit);
   }
 
-  /** Returns whether a start of this service was requested, and its end is to be held back. */
+  /** Returns whether a start of this service was requested, and its result is to be delayed. */
   expects(unit: string): boolean {
     return this.#expected.has(unit);
   }
@@ -86,7 +86,7 @@ export class ExecWaits {
     void this.#wait(unit, ends, awaitsExec);
   }
 
-  /** Returns the result of `fetch`, in which a unit keeps its job if it may be from before the exec. */
+  /** Lists the units with `fetch`, and shows a job for each unit whose result is delayed. */
   async list(fetch: () => Promise<readonly LoadedUnit[]>): Promise<readonly LoadedUnit[]> {
     const held = new Map(this.#held);
     this.#heldDuringLists.add(held);
@@ -130,7 +130,7 @@ export class ExecWaits {
   }
 }
 
-/** Since systemd 255, the executor prepares a service. Before, a fork of the manager did. */
+/** Matches what a service runs before exec: systemd-executor, or before version 255 systemd. */
 const systemdProgram = /\/systemd(?:-executor)?(?: \(deleted\))?$/;
 
 /**

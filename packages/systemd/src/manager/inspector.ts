@@ -13,7 +13,7 @@ export interface InspectorOptions {
   readonly manager: ManagerKind;
   /** Environment variables for the programs. */
   readonly env: Environment;
-  /** The directory where systemd keeps a link for each unit that is up. Absent: the usual one. */
+  /** Overrides the directory where systemd keeps a link for each unit that is up. */
   readonly unitsUpDirectory?: string;
 }
 
@@ -89,9 +89,7 @@ function parseCounter(text: string): number | null {
   return value >= notAccounted ? null : Number(value);
 }
 
-/**
- * @param text - the output of `systemctl show`: one block for each unit, with blank lines between
- */
+/** Parses the output of `systemctl show`: one block for each unit, separated by blank lines. */
 function parseUse(text: string): UnitUse[] {
   return text.split('\n\n').flatMap((block) => {
     const values = new Map(

@@ -9,9 +9,8 @@ export interface JobRequest {
 }
 
 /**
- * Finds out which of systemd's jobs were requested here. The signal about a job's end may arrive
- * before the answer that names the job. The table therefore keeps such signals while an answer is
- * outstanding.
+ * Tracks which of systemd's jobs this process has requested. The signal that a job has ended may
+ * arrive before the response that names the job, so signals are buffered while one is pending.
  */
 export class JobTable {
   /** Requests by job. systemd may merge several requests into one job. */
@@ -20,7 +19,7 @@ export class JobTable {
   #outstanding = 0;
   #batchSize = 0;
 
-  /** The size of the last batch. A batch lasts until all of its requests have been answered. */
+  /** The size of the last batch of requests. A batch lasts until all of them have a response. */
   get batchSize(): number {
     return this.#batchSize;
   }
@@ -31,7 +30,7 @@ export class JobTable {
     this.#outstanding += 1;
   }
 
-  /** @returns the end of the job; null: it has not ended yet */
+  /** Registers an accepted job. Returns its result if it has already ended, otherwise null. */
   accepted(path: string, request: JobRequest): JobEnd | null {
     const result = this.#early.get(path);
     this.#onAnswer();
@@ -49,10 +48,7 @@ export class JobTable {
     this.#onAnswer();
   }
 
-  /**
-   * Handles the signal JobRemoved.
-   * @returns the ends to report; none if the job was not requested here
-   */
+  /** Handles the signal JobRemoved. Returns no results if this process did not request the job. */
   removed(path: string, unit: string, result: string): readonly JobEnd[] {
     if (this.#outstanding > 0) this.#early.set(path, result);
     const requests = this.#requests.get(path) ?? [];
@@ -63,7 +59,7 @@ export class JobTable {
       .map((request) => ({ unit: request.unit, type: request.type, result }));
   }
 
-  /** The jobs that are known now. Compare them with a list that is requested afterwards. */
+  /** Returns the paths of the tracked jobs, to compare with a list that is requested afterwards. */
   paths(): readonly string[] {
     return [...this.#requests.keys()];
   }

@@ -37,8 +37,8 @@ export function journalArgs(
 }
 
 /**
- * Matches what the unit's processes log, and what systemd says of them. `--unit` would leave out why
- * a program could not be started, if its process had ended before journald read the message.
+ * Returns journal matches for one invocation: its output, and systemd's messages about it. `--unit`
+ * would omit why a program could not start, if it exited before journald read the message.
  */
 function runMatches(manager: ManagerKind, unit: string, id: string): string[] {
   const prefix = manager === 'user' ? 'USER_' : '';
@@ -52,8 +52,8 @@ function runMatches(manager: ManagerKind, unit: string, id: string): string[] {
 }
 
 /**
- * Returns what journalctl prints, oldest entry first. With `follow` the first piece is empty: it
- * comes when journalctl has accepted the query, because a journal may then be silent for long.
+ * Streams journalctl's output, oldest entry first. With `follow`, an empty chunk is yielded as soon
+ * as journalctl has accepted the query, because a journal may then be silent for long.
  * @throws {InvalidInputError} for a pattern, time or format that journalctl refuses
  */
 export async function* readJournal(
@@ -63,7 +63,7 @@ export async function* readJournal(
 ): AsyncGenerator<Uint8Array> {
   if (signal.aborted) return;
   const { query } = request;
-  // Versions of journalctl differ in which lines of a span of time they count.
+  // Versions of journalctl differ in how they apply --lines to a time range.
   const hasSpan = query.forMerge !== undefined && (query.since ?? query.until) !== undefined;
   if ((query.grep !== undefined || hasSpan) && query.lines !== null && query.lines > 0) {
     yield* lastMatches(env, request, signal);
@@ -122,7 +122,7 @@ async function* show(
     const end = await ended;
     if (signal.aborted || end.status === 0) return;
     const message = withoutNotices(await errorOutput);
-    // With --grep, journalctl ends like this when nothing matches.
+    // With --grep, status 1 without a message means that nothing matched.
     if (query.grep !== undefined && end.status === 1 && message === '') return;
     throw refusal(message.split('\n')[0] || end.reason);
   } finally {
@@ -131,9 +131,7 @@ async function* show(
   }
 }
 
-/**
- * Removes journalctl's notices about an empty journal, or one that the user may read only in part.
- */
+/** Removes journalctl's notices about an empty or only partly readable journal. */
 function withoutNotices(errorOutput: string): string {
   const isNotice = /^(Hint: |\s|No journal files were found\.$)/;
   return errorOutput
@@ -150,7 +148,7 @@ function refusal(message: string): InvalidInputError | SystemdUnavailableError {
     : new SystemdUnavailableError(`journalctl failed: ${message}`);
 }
 
-/** Returns the last line that is not empty. '': there is none. It holds only one line in memory. */
+/** Returns the last line that is not empty, or ''. It keeps only one line in memory. */
 async function lastLine(pieces: AsyncIterable<Uint8Array>): Promise<string> {
   let last = '';
   let rest = '';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { UnitPorts } from '@muster/core/routes';
 import { readPorts, writePort } from '../files/port-files.ts';
 
-/** @param directory - musterd's runtime directory */
+/** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
 export function localPorts(directory: string): UnitPorts {
   return {
     given: async () => readPorts(directory),
@@ -12,7 +12,7 @@ export function localPorts(directory: string): UnitPorts {
   };
 }
 
-/** A trial `listen` would be cheaper, but could take the port from a unit that is just starting. */
+/** Reads the listening ports from /proc. A trial `listen` could steal a starting unit's port. */
 async function listening(): Promise<ReadonlySet<number>> {
   const paths = ['/proc/net/tcp', ...(existsSync('/proc/net/tcp6') ? ['/proc/net/tcp6'] : [])];
   const tables = await Promise.all(paths.map((path) => readFile(path, 'utf8')));

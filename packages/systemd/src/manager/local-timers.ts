@@ -16,7 +16,7 @@ export class LocalTimers implements Timers {
   readonly #options: SystemdOptions;
   readonly #directory: string;
   readonly #flushing = new Set<string>();
-  /** unit → its timers that were read since its last job has ended */
+  /** For each triggered unit, the timers that have been read since its last job ended. */
   readonly #readSince = new Map<string, Set<string>>();
 
   constructor(calls: ManagerCalls, options: SystemdOptions) {
@@ -47,14 +47,14 @@ export class LocalTimers implements Timers {
     try {
       return Math.max(0, Number(statSync(this.#path(name), { bigint: true }).mtimeMs));
     } catch {
-      // systemd also does without a file that it cannot read.
+      // An unreadable stamp file counts as missing, as it does for systemd.
       return undefined;
     }
   }
 
   async raiseStamp(name: string, at: number): Promise<void> {
     if ((this.stamp(name) ?? 0) >= at) return;
-    // A file that is created in place would have the present time if musterd died here.
+    // Use a draft, because a file created in place would keep the current time if musterd died.
     const draft = join(this.#directory, `.new-${name}`);
     // Half a millisecond keeps the rounding of the fraction from giving an earlier time.
     const seconds = (at + 0.5) / 1000;
@@ -70,7 +70,7 @@ export class LocalTimers implements Timers {
 
   async #read(name: string): Promise<TimerReading | null> {
     const get = (property: string) => this.#calls.property(name, timerInterface, property);
-    // The stamp and the next time come first, so that a trigger in between causes another reading.
+    // Read the stamp and the next time first, so that a trigger in between causes another read.
     const stamp = this.stamp(name);
     const [byCalendar, byUptime, firedAtUptime, firedAt, job, isPersistent] = await Promise.all([
       get('NextElapseUSecRealtime').then(asMs),
@@ -98,7 +98,7 @@ export class LocalTimers implements Timers {
 
   async #run(job: string, triggeredAt = 0): Promise<TimerRun | undefined> {
     const get = (property: string) => this.#calls.property(job, unitInterface, property);
-    // The begin comes first, so that a new run never gets the result of the one before it.
+    // Read the start time first, so that a new run never gets the result of the previous one.
     const [began = 0, [queued], activeState, subState, ended = 0] = await Promise.all([
       get('InactiveExitTimestamp').then(asMs),
       get('Job').then(asArray),
@@ -127,7 +127,7 @@ export class LocalTimers implements Timers {
     return { at, result: result ?? 'success', exit: exit ?? undefined };
   }
 
-  /** systemd does not flush the stamp, so a machine would repeat the run after a short power cut. */
+  /** Syncs a timer's stamp file. systemd does not, so a power cut could repeat the last run. */
   async #flush(name: string): Promise<void> {
     if (this.#flushing.has(name)) return;
     this.#flushing.add(name);
@@ -145,7 +145,7 @@ export class LocalTimers implements Timers {
   }
 }
 
-/** systemd says "never" with 0 or with its largest number, which arrives as null. */
+/** Converts µs to ms. Returns undefined for systemd's "never": 0, or its maximum (null). */
 function asMs(microseconds: unknown): number | undefined {
   const ms = Math.floor(Number(microseconds) / 1000);
   return ms > 0 && Number.isSafeInteger(ms) ? ms : undefined;

@@ -144,7 +144,7 @@ class LocalSystemd implements Systemd {
 
   async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
     if (names.length === 0) return [];
-    // ListUnitsByNames would load them. In these patterns, even a backslash matches itself.
+    // ListUnitsByNames would load the units. Names work as patterns, even with a backslash.
     const answer = await this.#calls.call('ListUnitsByPatterns', 'asas', [[], names]);
     return new UnitRows().decode(answer).map(({ unit }) => unit);
   }
@@ -155,7 +155,7 @@ class LocalSystemd implements Systemd {
     const queued = new Set(rows.map(({ jobPath }) => jobPath));
     const units = rows.map(({ unit }) => unit);
     this.#units.update(units);
-    // systemd sends JobRemoved before it answers without the job. These signals were lost.
+    // JobRemoved precedes any list without the job, so the signals of these jobs were lost.
     this.#jobs.lost(before.filter((path) => !queued.has(path)));
     return units;
   }
@@ -219,8 +219,7 @@ class LocalSystemd implements Systemd {
   }
 
   /**
-   * A reload that is under way may have read the files before their last change, so it is not
-   * shared.
+   * Reloads systemd. If a reload is running, it queues another: that one may have read old files.
    */
   reload(): Promise<void> {
     if (this.#reloading === null) return this.#reload();
@@ -337,7 +336,7 @@ class LocalSystemd implements Systemd {
     }
   }
 
-  /** The host may have got a unit with this name meanwhile. muster must not start or stop it. */
+  /** Throws if the host now has its own unit of this name, which muster must not start or stop. */
   async #rejectHostUnit(name: string): Promise<void> {
     this.#hostDirectories ??= this.#readHostDirectories();
     const reason = hostUnitConflict(name, await this.#hostDirectories);
@@ -385,7 +384,7 @@ class LocalSystemd implements Systemd {
     this.timers.jobEnded(asString(unit));
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
     for (const end of ends) this.#execWaits.ended(end);
-    // The end of an expected job can arrive before its answer is handled, and is reported then.
+    // An expected job can end before its response is handled. It is reported then, not here.
     if (ends.length === 0 && !this.#execWaits.expects(asString(unit))) this.#changeListeners.call();
   }
 

@@ -9,24 +9,24 @@ export interface OomKillOptions {
   readonly manager: ManagerKind;
   readonly env: Environment;
   readonly clock: Clock;
-  /** The signal ends journalctl, which would keep the process from exiting. */
+  /** Terminates journalctl, which would otherwise keep the process from exiting. */
   readonly signal: AbortSignal;
-  /** The directory has `proc` and `sys` in it. Absent: it is `/`. */
+  /** The directory that contains `proc` and `sys`. The default is `/`. */
   readonly root?: string;
 }
 
-/** This is the id of systemd's message that the kernel has killed a process of a unit. */
+/** The journal id of systemd's message that the OOM killer has ended a process of a unit. */
 const outOfMemory = 'fe6faa94e7774663a0da52717891d8ef';
-/** The message about a kill is in the journal after this time at the latest. */
+/** The longest time that the message about an OOM kill takes to reach the journal. */
 const loggedAfterMs = 60_000;
 const maxWaitMs = 1000;
 const journalTimeoutMs = 60_000;
-/** The pause after a failed search is so many times as long as the search, which spares the disk. */
+/** After a failed search, pause for this multiple of its duration, to spare the disk. */
 const pauseFactor = 10;
 
 /**
- * Counts the OOM kills of each unit in this boot. They come from the journal, because the kernel's
- * count ends with the cgroup. journalctl runs only after the kernel's count for the machine has grown.
+ * Counts each unit's OOM kills in this boot. It reads the journal, because the kernel's count is
+ * lost with the cgroup. journalctl runs only after the kernel's count for the machine has grown.
  */
 export class OomKills {
   readonly #options: OomKillOptions;
@@ -41,7 +41,7 @@ export class OomKills {
     this.#options = options;
   }
 
-  /** Returns the last counts if journalctl is slow. null: there are none yet, or it has failed. */
+  /** Returns the counts, which are stale if journalctl is slow. Null if they are not known. */
   async read(): Promise<ReadonlyMap<string, number> | null> {
     const { clock, signal, root = '' } = this.#options;
     const kills = Number(
@@ -69,7 +69,7 @@ export class OomKills {
       '--boot',
       '--output=json',
       `--output-fields=${field}`,
-      // --after-cursor can skip a new entry if the journal has dropped that of the cursor.
+      // --after-cursor could skip a new entry if the cursor's own entry has been rotated away.
       ...(this.#cursor === null ? [] : [`--cursor=${this.#cursor}`]),
       `MESSAGE_ID=${outOfMemory}`,
       // Any process can log this id, but only journald sets fields that begin with `_`.

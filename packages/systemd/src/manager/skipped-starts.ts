@@ -13,7 +13,7 @@ export class SkippedStarts {
   readonly #calls: ManagerCalls;
   readonly #unitDirectory: string;
   readonly #log: Log;
-  /** Unit → the number of its latest start. Each of them has one reference. */
+  /** The units that are kept loaded with one RefUnit each, and the number of their latest start. */
   readonly #held = new Map<string, number>();
   #starts = 0;
 
@@ -23,7 +23,7 @@ export class SkippedStarts {
     this.#log = options.log;
   }
 
-  /** Call this just before the job is requested. Calls keep their order, so it need not wait. */
+  /** Keeps a unit loaded. Call it just before the job request, which D-Bus delivers after it. */
   hold(unit: string): void {
     if (!this.#hasCondition(unit)) return this.release(unit);
     if (!this.#held.has(unit)) void this.#call('RefUnit', unit);
@@ -34,7 +34,7 @@ export class SkippedStarts {
     return this.#held.has(unit);
   }
 
-  /** Call this after the job has ended. It releases the unit, unless that was started again. */
+  /** Returns whether a condition skipped the job. Releases the unit, unless it was restarted. */
   async wasSkipped(unit: string): Promise<boolean> {
     const start = this.#held.get(unit);
     if (start === undefined) return false;
@@ -54,7 +54,7 @@ export class SkippedStarts {
     if (this.#held.delete(unit)) void this.#call('UnrefUnit', unit);
   }
 
-  /** systemd drops the references of a connection that has ended. */
+  /** Call this after a reconnect, because systemd drops the references of a closed connection. */
   forgetAll(): void {
     this.#held.clear();
   }
@@ -64,7 +64,7 @@ export class SkippedStarts {
       const text = readFileSync(join(this.#unitDirectory, unit), 'utf8');
       return /^\s*(?:Condition\w+|ExecCondition)\s*=/m.test(text);
     } catch {
-      // The start fails too, and says why.
+      // If the file cannot be read, the start fails too, and reports why.
       return false;
     }
   }

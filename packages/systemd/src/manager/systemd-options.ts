@@ -4,18 +4,15 @@ import type { Environment, ManagerKind } from '../files/locations.ts';
 
 export interface SystemdOptions {
   readonly manager: ManagerKind;
-  /** Shows where the manager is, if the next two options are absent. */
+  /** The environment from which the defaults of `busAddress` and `unitDirectory` are derived. */
   readonly env: Environment;
-  /** Absent: the usual address of this manager. */
+  /** Overrides the usual D-Bus address of this manager. */
   readonly busAddress?: string;
-  /**
-   * The directory for unit files. It must be on the manager's load path, and a reboot has to empty
-   * it.
-   */
+  /** The directory for unit files. It must be on the load path, and be emptied by a reboot. */
   readonly unitDirectory?: string;
-  /** The directory for the files of the lease guard, and the marks of runs. A reboot has to empty it. */
+  /** The directory for the lease guard's files and `Once=yes` marks. A reboot has to empty it. */
   readonly guardDirectory: string;
-  /** The directory on the disk in which confined jobs note their stages. Absent: `guardDirectory`. */
+  /** Where confined `Once=yes` jobs record their stages on disk. Defaults to `guardDirectory`. */
   readonly stateDirectory?: string;
   readonly clock: Clock;
   readonly log: Log;

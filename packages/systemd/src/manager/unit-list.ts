@@ -5,9 +5,9 @@ import { unlessMissing } from '../programs/system-errors.ts';
 
 /** The list is read again after this time, even if there is no sign of a change. */
 const maxAgeMs = 10_000;
-/** A unit that waits for its restart can reach its start limit, which leaves no sign. */
+/** The shorter age limit while a unit awaits a restart: hitting the start limit leaves no sign. */
 const maxAgeBeforeRestartMs = 2_000;
-/** If the directory changed less than this before, it may change again with the same time stamp. */
+/** A time stamp younger than this is not trusted, because another change could get the same one. */
 const settledMs = 50;
 
 interface CachedList {
@@ -17,8 +17,8 @@ interface CachedList {
 }
 
 /**
- * Returns the invocation id that systemd exports for journald while a unit is up. This reads a
- * symbolic link and needs no D-Bus call. null: there is none.
+ * Returns the invocation id that systemd exports for journald while a unit is up, or null. This
+ * reads a symbolic link and needs no D-Bus call.
  */
 export function exportedInvocation(exportDirectory: string, unit: string): string | null {
   try {
@@ -80,7 +80,7 @@ export class UnitList {
     return units;
   }
 
-  /** Nanoseconds since the epoch. null: systemd exports nothing. */
+  /** Returns the directory's modification time in ns since the epoch, or null if it is missing. */
   #exportsChanged(): bigint | null {
     return unlessMissing(() => statSync(this.#exportDirectory, { bigint: true }).mtimeNs);
   }

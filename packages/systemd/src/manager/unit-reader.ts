@@ -105,8 +105,8 @@ export class UnitReader {
   }
 
   /**
-   * Leaves out units that systemd refuses to describe.
-   * @throws {SystemdUnavailableError} when there is no answer
+   * Reads all units in parallel, and leaves out those that systemd refuses to describe.
+   * @throws {SystemdUnavailableError} if there is no response
    */
   async #forEach<T>(
     names: readonly string[],

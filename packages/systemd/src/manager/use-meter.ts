@@ -7,7 +7,7 @@ import type { OomKillOptions } from './oom-kills.ts';
 
 const unitsInOneTurn = 50;
 
-/** Measures what units use. It does nothing while nobody asks, and never calls systemd. */
+/** Measures the resource usage of units on demand, from their cgroups. It never calls systemd. */
 export class UseMeter {
   /** Returns the names of the units to measure. */
   units: () => readonly string[] = () => [];
@@ -21,7 +21,7 @@ export class UseMeter {
     this.#oomKills = new OomKills(options);
   }
 
-  /** The sample has all services, and other units while they have a cgroup. @throws {SystemdUnavailableError} */
+  /** Samples all services, and other units that have a cgroup. @throws {SystemdUnavailableError} */
   sample(): Promise<UseSample> {
     const { clock } = this.#options;
     if (this.#sample !== null && clock.monotonic() < this.#keptUntil) return this.#sample;
@@ -39,7 +39,7 @@ export class UseMeter {
     const names = this.units();
     if (names.length === 0) return { at: clock.monotonic(), units: [] };
     const top = managerCgroup(`${root}/sys/fs/cgroup`, manager);
-    // systemd learns of kills from the memory controller.
+    // Without the memory controller, systemd does not log OOM kills.
     const kills = countsMemory(top) ? await this.#oomKills.read() : null;
     const cgroups = new Map(unitCgroups(top));
     const at = clock.monotonic();

@@ -7,18 +7,17 @@ import {
 } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
 
-/** Waiting for these can hold up a start for minutes, and musterd has the network already. */
+/** Dependencies that are dropped: they can delay a start for minutes, and the network is up. */
 const networkWaits = ['network-online.target', 'podman-user-wait-network-online.service'];
-/** These are reached before muster starts anything, and a link would cost a daemon-reload. */
+/** Targets removed from `WantedBy=`. They are reached before muster, and links cost a reload. */
 const bootTargets = ['default.target', 'multi-user.target'];
 const removal = /^-\S*podman .*\brm /;
 const dependencies = ['Requires', 'Requisite', 'BindsTo', 'Wants', 'After', 'RequiresMountsFor'];
 
 /**
- * Makes one service of the generator's output. It creates its volumes and networks itself, so that
- * no file is shared between units. It does not depend on the services of images, so that it starts
- * without a registry. Pure.
- * @param generated - service → text, including `unit`
+ * Merges the generator's output into one service. That creates its volumes and networks itself, so
+ * that units share no file, and does not depend on image services, so that it needs no registry.
+ * @param generated - the text of each generated service, including `unit`
  */
 export function adaptService(unit: string, generated: ReadonlyMap<string, string>): string {
   const own = parseUnitFile(generated.get(unit) ?? '');
@@ -39,7 +38,7 @@ export function adaptService(unit: string, generated: ReadonlyMap<string, string
       .flatMap(({ file }) => file.options.filter(isDependency))
       .filter(({ name, value }) => !optionValues(own, 'Unit', name).includes(value)),
     ...commands.map((value) => ({ section: 'Service', name: 'ExecStartPre', value })),
-    // After a SIGKILL, the first `podman rm` only notices that the container has ended, and fails.
+    // Repeat `podman rm`: after a SIGKILL, the first only notices that the container has ended.
     ...own.options.filter(({ name, value }) => name === 'ExecStopPost' && removal.test(value)),
     // A container that ends on SIGTERM would otherwise count as failed after each stop.
     // A job with `Once=yes` that `podman stop` has cut short must not be stored as a success.

@@ -3,7 +3,7 @@ import type { Environment } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { PodmanError } from './podman-error.ts';
 
-/** `unchecked`: the container has no health check. `absent`: podman does not list it as running. */
+/** A container's health. `unchecked` means it has no check, and `absent` that it is not running. */
 export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
 
 type Verdicts = ReadonlyMap<string, Verdict>;
@@ -12,20 +12,20 @@ const format = '{{index .Labels "PODMAN_SYSTEMD_UNIT"}} {{.Status}}';
 const timeoutMs = 10_000;
 
 /**
- * Reads what podman says about the health of containers. podman runs `HealthCmd=` by a timer of its
- * own. Questions that arrive while a `podman ps` runs share its answer.
+ * Reads the health of containers from podman, which runs `HealthCmd=` on a timer of its own. Calls
+ * that arrive while a `podman ps` is running share its result.
  */
 export class ContainerHealth {
   readonly #env: Environment;
   readonly #closed = new AbortController();
-  /** By podman's global arguments, which may name another storage. */
+  /** The running `podman ps` calls, by global arguments, since these may name another storage. */
   readonly #open = new Map<string, Promise<Verdicts>>();
 
   constructor(env: Environment) {
     this.#env = env;
   }
 
-  /** @throws {PodmanError} */
+  /** Returns the health of a unit's container. @throws {PodmanError} */
   async verdictOn(unit: string, text: string): Promise<Verdict> {
     const hasArguments = /^(?:GlobalArgs|ContainersConfModule)=/m.test(text);
     const args = hasArguments ? (neededImages(parseUnitFile(text), unit)[0]?.globalArgs ?? []) : [];
@@ -48,7 +48,7 @@ export class ContainerHealth {
   }
 }
 
-/** @param line - ends like `Up 22 seconds (unhealthy)` */
+/** Parses the health from a line of `podman ps` that ends like `Up 22 seconds (unhealthy)`. */
 function verdictIn(line: string): Verdict {
   const known = ['healthy', 'unhealthy', 'starting'] as const;
   return known.find((verdict) => line.endsWith(`(${verdict})`)) ?? 'unchecked';

@@ -17,7 +17,7 @@ import type { ProgramOptions } from '../programs/run-program.ts';
 import { adaptService } from './adapt-service.ts';
 import { PodmanError } from './podman-error.ts';
 
-/** Returns null if there is none, or if it is masked by a link to /dev/null or an empty file. */
+/** Returns the path of podman's generator, or null if it is missing or masked. */
 function findGenerator(paths: readonly string[]): string | null {
   const path = paths.find((each) => existsSync(each));
   return path !== undefined && statSync(path).size > 0 ? path : null;
@@ -68,7 +68,7 @@ export async function generateService(
     const env = { ...options.env, QUADLET_UNIT_DIRS: input };
     const ran = await runProgram([generator, '-no-kmsg-log', output], { ...options, env });
     const services = readServices(output);
-    // A file that is left out counts as refused, whatever the exit status is.
+    // The generator has refused any file for which it made no service, whatever its exit status.
     if (ran.status !== 0 || !services.has(unit) || services.size < files.size) {
       throw new PodmanError(
         generatorRefusal(ran.errorText, input) ??

@@ -11,9 +11,9 @@ import { PodmanError } from './podman-error.ts';
 interface PullOptions {
   readonly manager: ManagerKind;
   readonly env: Environment;
-  /** For the error output of the pulls. */
+  /** The directory for the files that capture each pull's error output. */
   readonly directory: string;
-  /** Ends the waiting, but not the pulls. */
+  /** Aborts the waiting for pulls. The pulls themselves continue. */
   readonly signal: AbortSignal;
 }
 
@@ -36,7 +36,7 @@ export class ImagePulls {
   }
 
   /**
-   * @param signal - stops the pull if nobody else waits for it
+   * Pulls an image, or joins a pull that is running. `signal` stops it unless others wait for it.
    * @throws {PodmanError}
    */
   async pull(image: NeededImage, signal: AbortSignal): Promise<void> {
@@ -94,7 +94,7 @@ export class ImagePulls {
 
 function runArguments(service: string, image: NeededImage, log: string): string[] {
   const { source, globalArgs, pullArgs, environment } = image;
-  // Such a file may be made only when the unit starts.
+  // Make environment files optional, because one may be created only when the unit starts.
   const optional = environment.map((line) => line.replace(/^(EnvironmentFile=)-?/, '$1-'));
   const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...optional];
   const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];

@@ -15,7 +15,7 @@ interface PodmanOptions {
   readonly env: Environment;
   /** musterd's runtime directory. */
   readonly directory: string;
-  /** Default: systemd's directories for generators. */
+  /** Where to look for podman's generator. The default is systemd's generator directories. */
   readonly generatorPaths?: readonly string[];
 }
 
@@ -27,7 +27,7 @@ export class Podman implements Containers {
   readonly #turns = new Mutex();
   readonly #pulls: ImagePulls;
   readonly #stored: StoredImages;
-  /** Open questions whether an image is there. All units with that image share the answer. */
+  /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
 
   constructor(options: PodmanOptions) {
@@ -86,7 +86,7 @@ export class Podman implements Containers {
     this.#closed.abort();
   }
 
-  /** If podman fails, the answer is no: the pull that follows tells the user why. */
+  /** Returns whether podman has the image. False on an error, which the next pull then reports. */
   #has({ name, globalArgs }: NeededImage): Promise<boolean> {
     const command = ['podman', ...globalArgs, 'image', 'exists', '--', name];
     const { signal } = this.#closed;

@@ -4,8 +4,8 @@ import type { ProgramResult } from '../programs/run-program.ts';
 import { PodmanError } from './podman-error.ts';
 
 /**
- * Secrets of podman that stand for files. podman's shell driver reads the file whenever a container
- * needs the value. So podman's store never has a value, and a new one needs no new secret.
+ * Manages podman secrets that are links to files. podman's shell driver reads the file whenever a
+ * container needs the value. So podman never stores a value, and a new value needs no new secret.
  *
  * The names and the directory become part of a shell command, and must need no quoting.
  */
@@ -13,37 +13,37 @@ export class SecretLinks {
   readonly #directory: string;
   readonly #env: Environment;
 
-  /** @param directory - it has a file for each link, under the name of the secret */
+  /** @param directory - contains the file of each secret, under the secret's name */
   constructor(directory: string, env: Environment) {
     this.#directory = directory;
     this.#env = env;
   }
 
   /**
-   * Tells what podman has under this name. `other`: a secret that somebody else has made.
+   * Returns whether podman's secret of this name is muster's link, someone else's, or missing.
    * @throws {PodmanError} as do the other methods
    */
   async kindOf(name: string): Promise<'link' | 'other' | 'none'> {
     const format = '--format={{.Spec.Name}} {{index .Spec.Driver.Options "lookup"}}';
     const { status, stdout } = await this.#run(['inspect', format, '--', name]);
     if (status !== 0) {
-      // A missing secret and a broken podman give the same status. Only the latter cannot list.
+      // A missing secret and a broken podman give the same status, but only the latter fails `ls`.
       await this.#succeed(['ls', '--quiet'], `look for the secret ${name}`);
       return 'none';
     }
     if (stdout.trim() === `${name} ${this.#lookup(name)}`) return 'link';
-    // podman also takes the beginning of an id. A short name such as `db` matches one by chance.
+    // podman also matches the prefix of an id, which a short name such as `db` can be by chance.
     return stdout.startsWith(`${name} `) || name.length >= 8 ? 'other' : 'none';
   }
 
-  /** podman refuses this if it has a secret of that name. */
+  /** Creates the link. podman refuses that if it already has a secret of this name. */
   async create(name: string): Promise<void> {
     const options = `--driver-opts=lookup=${this.#lookup(name)},store=true,delete=true,list=true`;
     const args = ['create', '--driver=shell', options, '--env', '--', name, 'PLACEHOLDER'];
     await this.#succeed(args, `create the secret ${name}`);
   }
 
-  /** Leaves a secret that is no link. */
+  /** Removes a secret that muster has created as a link. Any other secret is left alone. */
   async remove(name: string): Promise<void> {
     if ((await this.kindOf(name)) === 'link')
       await this.#succeed(['rm', '--', name], `remove the secret ${name}`);
@@ -60,7 +60,7 @@ export class SecretLinks {
     throw new PodmanError(`podman cannot ${what}: ${reason}`);
   }
 
-  /** podman insists on a value for a new secret, which the driver's `store` then drops. */
+  /** Runs `podman secret`. It needs a value for a new secret, so it gets an unused placeholder. */
   #run(args: readonly string[]): Promise<ProgramResult> {
     const env = { ...this.#env, PLACEHOLDER: '-' };
     return runProgram(['podman', 'secret', ...args], { env, timeoutMs: commandTimeoutMs });

@@ -8,17 +8,17 @@ import { PodmanError } from './podman-error.ts';
 
 type Stored = NonNullable<QuadletSource['storedImage']>;
 
-/** Gives podman the images that units bring along, and removes those whose trees have gone. */
+/** Loads images from units' trees into podman, and removes those whose tree has been deleted. */
 export class StoredImages {
   readonly #options: ProgramOptions;
-  /** One load at a time, so that the instances of a template find the image of the first. */
+  /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
   readonly #turns = new Mutex();
 
   constructor(options: ProgramOptions) {
     this.#options = options;
   }
 
-  /** @throws {PodmanError} */
+  /** Loads an image unless podman has it, then removes obsolete ones. @throws {PodmanError} */
   load({ source, name, isKept }: Stored, globalArgs: readonly string[]): Promise<void> {
     const image = (...args: string[]): Promise<ProgramResult> =>
       runProgram(['podman', ...globalArgs, 'image', ...args], this.#options);
@@ -39,7 +39,7 @@ export class StoredImages {
   }
 }
 
-/** podman also names an image after the path that it came from. */
+/** Returns the digest of the tree that an image came from, by its tag or by its source path. */
 function treeOf(name: string): string | undefined {
   const tagged = new RegExp(`^${storedImageRepository}:([0-9a-f]{64})`);
   return (tagged.exec(name) ??

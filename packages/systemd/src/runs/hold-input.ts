@@ -8,8 +8,8 @@ export function inputScope(copy: string): string {
 }
 
 /**
- * Keeps the socket of a command's input open in a process outside of musterd. If musterd crashes, the
- * command then waits to be stopped, and does not take half an input for the whole. The real end of the
+ * Keeps a command's input socket open in a process outside musterd. If musterd crashes, the command
+ * then waits to be stopped, and does not mistake truncated input for complete. The real end of the
  * input still arrives, because it is a shutdown(2). Never rejects.
  */
 export function holdInput(
@@ -24,7 +24,7 @@ export function holdInput(
   child.on('exit', (status) => {
     if (status) log.warn({ unit: copy, status }, 'systemd-run cannot hold the input of a run open');
   });
-  // The holder closes its output as soon as it is in its scope.
+  // The helper process closes its output as soon as it is in its own scope.
   return new Promise((resolve) => {
     child.on('error', () => resolve());
     child.stdout?.on('close', resolve).resume();

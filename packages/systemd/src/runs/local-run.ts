@@ -22,13 +22,13 @@ const toJournal = ['StandardInput=null', 'StandardOutput=journal', 'StandardErro
 const endOfText = Uint8Array.of(4);
 
 /**
- * This is one run. Only the musterd that has taken the request starts it, with a single call that is
- * never repeated. All later steps follow from the note, and any musterd can repeat them.
+ * One execution of `musterctl run`. Only the musterd that took the request starts it, with a call
+ * that is never retried. All later steps follow from the saved note, so any musterd can do them.
  */
 export class LocalRun {
-  /** This resolves when systemd was asked for the start, or when it never will be. */
+  /** Resolves when systemd has been asked to start the service, or when it never will be. */
   readonly begun: Promise<void>;
-  /** This resolves when only the note is left, or when musterd ends. */
+  /** Resolves when the run has ended and been cleaned up, or when musterd shuts down. */
   readonly result: Promise<RunResult>;
   readonly #parts: RunParts;
   readonly #directory: string;
@@ -40,12 +40,12 @@ export class LocalRun {
   #looks = 0;
   #isHeld = false;
   #isStopSent = false;
-  /** systemd has accepted the start, and has answered ever since. */
+  /** Whether systemd accepted the start and has responded ever since, so no run was missed. */
   #isWatched = false;
-  /** The journal of the run begins at this time, in ms since the epoch. */
+  /** The time from which the run's journal is shown, in ms since the epoch. */
   #since: number;
 
-  /** @param start - absent for a run of an earlier musterd */
+  /** @param start - omitted when taking over a run from an earlier musterd */
   constructor(parts: RunParts, directory: string, note: Note, start?: Start) {
     this.#parts = parts;
     this.#directory = directory;
@@ -71,7 +71,7 @@ export class LocalRun {
     this.#pause.abort();
   }
 
-  /** @param isFirst - the caller's request has made the run, so it gets the streams */
+  /** Returns a client's handle. Only the run's creator (`isFirst`) gets its streams. */
   attach(isFirst: boolean): RunHandle {
     const { service: unit, kind, stopped, result } = this.#note;
     if (!isFirst && kind === 'attached' && (stopped ?? result) === undefined)
@@ -107,7 +107,7 @@ export class LocalRun {
       if (this.#note.isJoined !== true) await this.#parts.units.start(this.#note.service);
       this.#isWatched = true;
     } catch (error) {
-      // A start that systemd has not answered may still take place.
+      // A start that got no response from systemd may still happen, so record no result.
       if (isAsked && !(error instanceof SystemdRefusedError)) return;
       const reason = `${this.#note.service} did not start: ${messageOf(error)}`;
       this.#update({ result: { type: 'not-started', reason } });
@@ -121,7 +121,7 @@ export class LocalRun {
     const before = await units.invocation(service);
     if ((await units.phase(service)) !== 'running') return this.#update({ before });
     this.#update({ before: '', isJoined: true });
-    // systemd takes this time after it has started the first process.
+    // Go back 100 ms, because systemd records this time after it has started the first process.
     this.#since = Number(await units.ofUnit(service, 'InactiveExitTimestamp')) / 1000 - 100;
   }
 
@@ -185,7 +185,7 @@ export class LocalRun {
     const current = await units.invocation(service);
     if (this.#note.invocation === undefined && current !== '' && current !== before)
       this.#update({ invocation: current });
-    // The timer of a job may have begun its next run since the last look.
+    // The invocation can differ if the job's timer has started its next run since the last poll.
     const { invocation = current } = this.#note;
     if (phase === 'down' || phase === 'exited' || invocation !== current)
       return this.#update({ result: await this.#readResult(phase === 'down') });
@@ -196,7 +196,7 @@ export class LocalRun {
       this.stop('timeout');
     }
     if (this.#note.stopped === undefined || this.#isStopSent) return;
-    // The end of podman alone would close the input of a container that still runs.
+    // Remove the container first: killing only podman would close the input of a live container.
     await this.#removeContainer();
     await units.stop(service);
     this.#isStopSent = true;
@@ -207,7 +207,7 @@ export class LocalRun {
     const { service, kind, invocation } = this.#note;
     const loaded = await units.end(service);
     let end = loaded.invocationId === invocation ? loaded : null;
-    // The journal has no exit status of a copy that somebody else has stopped.
+    // Only jobs use the journal, which has no exit status for a command that someone else stopped.
     if (end === null && kind === 'job' && invocation !== undefined)
       end = await readLoggedEnd(this.#parts, service, invocation);
     const isExecuted =
@@ -254,12 +254,12 @@ export class LocalRun {
       await this.#parts.units.hold(this.#note.service);
       this.#isHeld = true;
     } catch (error) {
-      // systemd refuses this for a unit whose file is gone, and the run then has to come to its end.
+      // systemd refuses this if the unit's file is gone. The run must still be able to finish.
       if (!(error instanceof SystemdRefusedError)) throw error;
     }
   }
 
-  /** A full /run must not keep a run from being stopped or cleared away. */
+  /** Updates the note. A failed write, as on a full /run, must not prevent a stop or a cleanup. */
   #update(change: Partial<Note>): void {
     this.#note = { ...this.#note, ...change };
     try {

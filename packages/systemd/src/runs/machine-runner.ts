@@ -16,21 +16,21 @@ import { RunUnits } from './run-units.ts';
 
 interface RunnerOptions extends Omit<PlanParts, 'units'> {
   readonly bootId: string;
-  /** This is called again and again while the end of musterd waits for that of runs. */
+  /** Called repeatedly while musterd's shutdown waits for attached runs to end. */
   readonly whileStopping: () => void;
 }
 
 const maxRuns = 16;
-/** Each copy has the memory and CPU of its original, on top of the project's quota. */
+/** A low limit, because each run gets its unit's memory and CPU on top of the project's quota. */
 const maxRunsOfProject = 2;
 const resultKeptMs = 10 * 60_000;
 
-/** Keeps the runs of this machine. Each has a directory, which is made before anything starts. */
+/** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
 export class MachineRunner implements Runner {
   readonly #parts: PlanParts & RunnerOptions;
   readonly #directory: string;
   readonly #runs = new Map<string, LocalRun>();
-  /** Requests are admitted one by one, so that none overlooks another with the same id. */
+  /** Admits requests one at a time, so that two with the same id cannot both start a run. */
   readonly #admissions = new Mutex();
   readonly #ends = new Listeners();
   #goesDown = (): boolean => false;
@@ -40,7 +40,7 @@ export class MachineRunner implements Runner {
   constructor(options: RunnerOptions) {
     this.#parts = { ...options, units: new RunUnits(options) };
     this.#directory = join(options.directory, 'runs');
-    // Each kept result waits on this signal.
+    // Each finished run listens to this signal for as long as its result is kept.
     setMaxListeners(Infinity, this.#parts.units.closed);
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       const directory = join(this.#directory, id);
@@ -91,7 +91,7 @@ export class MachineRunner implements Runner {
     this.#goesDown = goesDown;
   }
 
-  /** Returns the credentials that have to stay, even if their units have left. */
+  /** Returns the credentials of unfinished runs, which must stay even if their units have left. */
   credentials(): string[] {
     return this.#going().flatMap(({ note }) => note.credentials);
   }
@@ -105,7 +105,7 @@ export class MachineRunner implements Runner {
     this.#ending ??= this.#stopAttached();
   }
 
-  /** The remaining runs go on, and the next musterd takes them over. */
+  /** Stops the attached runs. The others continue, and the next musterd takes them over. */
   async close(): Promise<void> {
     this.hangUp();
     await this.#ending;
@@ -155,7 +155,7 @@ export class MachineRunner implements Runner {
     }
   }
 
-  /** A confined project cannot take the places that admins need, not even with its own jobs. */
+  /** Limits a confined project's runs, jobs included, so that it leaves room for admins. */
   #assertRoomFor({ project }: Note): void {
     const runs = this.#going().filter(({ note }) => note.project === project);
     if (project === undefined || runs.length < maxRunsOfProject) return;

@@ -30,17 +30,17 @@ export interface PlanParts extends RunParts {
   ) => Promise<string | null>;
 }
 
-/** A job has no `services`. */
+/** What a `musterctl run` will execute. `services` is omitted if it starts an existing job. */
 export interface RunPlan {
   readonly note: Note;
   readonly services?: RunServices;
 }
 
-/** A line of a unit file has at most 1 MiB, and a quoted byte takes up to four. */
+/** The longest command. A unit file's line has at most 1 MiB, and quoting quadruples a byte. */
 const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
-/** Returns a sentence if no machine could carry the request out. */
+/** Returns an error message if the request is invalid on any machine, otherwise null. */
 export function requestProblem({ id, unit, work, terminal, nohup }: RunRequest): string | null {
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
@@ -80,7 +80,8 @@ export async function planRun(
   const common = { unit: request.unit, ...(project && { project }) };
   if (request.work.type === 'job') {
     await checkJob(units, unit, { text: written, isTimer });
-    // A musterd that finds only this note must not take the job's last result for that of the run.
+    // Record the last invocation, so that a later musterd does not mistake its result for this
+    // run's.
     const before = await units.invocation(unit);
     return { note: { ...common, kind: 'job', service: unit, credentials: [], before } };
   }

@@ -6,7 +6,7 @@ import type { Original } from '../commands/service-copy.ts';
 import { mountsOf, optionsOf, quoteWords } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
 
-/** These options name what only one container can have, or say how the original is supervised. */
+/** The options that a run does not inherit: those unique to one container, and supervision. */
 const ownOptions =
   /^(?:(?:Container|Service)Name|PublishPort|ExposeHostPort|IP6?|NetworkAlias|Health.*|Notify|AutoUpdate|Log(?:Driver|Opt)|Reload.*|StopTimeout)$/;
 const ownArgument =
@@ -23,9 +23,9 @@ export function containerSource(original: Original, request: RunRequest, copy: s
     .flatMap(withoutOwn)
     .map((option) => ({ ...option, value: withNamesOf(unit, option.value) }));
   const args = [
-    // A pull could bring another version, and a log would keep a second copy of all output.
+    // A pull could bring another version, and a log driver would store all output a second time.
     '--pull=never --log-driver=none --no-healthcheck --env=MUSTER_EPOCH',
-    // podman would take Ctrl-P and Ctrl-Q out of the input.
+    // Without `--detach-keys=`, podman would remove Ctrl-P and Ctrl-Q from the input.
     ...(nohup === true ? [] : ['--interactive --detach-keys=']),
     ...(terminal === undefined ? [] : ['--tty --env=TERM']),
   ];
@@ -66,8 +66,8 @@ function withoutAddresses(network: string): string {
 }
 
 /**
- * Splits the generated service. In the copy, its other commands would print into the user's output,
- * and could not start without musterd's sockets.
+ * Splits a generated service into the command and oneshots for its setup and cleanup. In one
+ * service, those would print into the user's output, and could not start without musterd's sockets.
  */
 export function containerServices(
   generated: UnitFile,

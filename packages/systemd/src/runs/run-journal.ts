@@ -6,7 +6,7 @@ import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 
 interface Reading {
   readonly unit: string;
-  /** The time is in ms since the epoch. The lines of a short run may lack its invocation id. */
+  /** Where to start, in ms since the epoch. A short run's lines may lack its invocation id. */
   readonly since: number;
   readonly ended: Promise<unknown>;
   readonly detached: AbortSignal;

@@ -7,25 +7,25 @@ import { replaceFile } from '../files/replace-file.ts';
 const stopReasons = ['request', 'timeout', 'hangup'] as const;
 export type StopReason = (typeof stopReasons)[number];
 
-/** The note tells the next musterd about a run. Its times are boot-clock ms. */
+/** The saved state of a `musterctl run`, for the next musterd. Times are ms on the boot clock. */
 export interface Note {
-  /** The request has named this unit. */
+  /** The unit that the request has named. */
   readonly unit: string;
-  /** The command runs in this service. */
+  /** The service in which the command runs. */
   readonly service: string;
   readonly kind: 'attached' | 'nohup' | 'job';
   readonly credentials: readonly string[];
-  /** The unit belongs to this confined project. */
+  /** The confined project that the unit belongs to, if any. */
   readonly project?: string;
   readonly deadline?: number;
-  /** A job had this invocation id before the run. It is empty if the run has joined the job. */
+  /** A job's invocation id before this run, or '' if the run has joined a running job. */
   readonly before?: string;
-  /** The job was running already, so the deadline ends only the waiting. */
+  /** Whether the job was already running. The deadline then ends the wait, but not the job. */
   readonly isJoined?: boolean;
   readonly invocation?: string;
   readonly stopped?: StopReason;
   readonly result?: RunResult;
-  /** Nothing but the note has been left of the run since this time. */
+  /** When the run's units and sockets were removed, leaving only this note. */
   readonly clearedAt?: number;
 }
 
@@ -34,7 +34,7 @@ export function writeNote(directory: string, note: Note): void {
   replaceFile(path, JSON.stringify(note), { temporary: `${path}.new`, mode: 0o600 });
 }
 
-/** Returns null if there is none, so that nothing was started. @throws if it cannot be read */
+/** Reads a run's note. Null means that nothing was started. @throws if it cannot be read */
 export function readNote(directory: string): Note | null {
   const path = join(directory, 'note');
   if (!existsSync(path)) return null;

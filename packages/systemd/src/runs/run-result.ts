@@ -3,10 +3,10 @@ import type { RunResult, UnitRun } from '@muster/core';
 import type { Note } from './run-notes.ts';
 
 /**
- * Says how a run has ended.
- * @param end - null: systemd knows no start of it
- * @param seen - `isWatched`: systemd cannot have forgotten a start. `isExecuted`: the program was.
- *   `isDown`: the service is no longer active.
+ * Derives the result of a `musterctl run` from what systemd knows.
+ * @param end - null if systemd knows of no start
+ * @param seen - whether no start can have been missed (`isWatched`), the program was executed
+ * (`isExecuted`), and the service is no longer active (`isDown`)
  */
 export function resultOf(
   { service, kind, stopped: ordered }: Note,
@@ -24,14 +24,14 @@ export function resultOf(
   const { exit } = end;
   const result = end.result ?? 'success';
   const status = exit?.status ?? 0;
-  // A quick command that ends with 217 looks like systemd's own failure, so any exit counts as a start.
+  // Any exit status counts as a start, since a command's own 217 looks like systemd's failure.
   if (exit === null && !seen.isExecuted) return notStarted(failureText(service, result, exit));
   if (exit === null && kind !== 'job')
     return { type: 'unknown', reason: `systemd has no exit status of ${service}` };
   const stopped = ordered ?? (result === 'timeout' && kind !== 'job' ? 'timeout' : undefined);
   const why = stopped === undefined ? {} : { stopped };
   if (exit !== null && exit.code !== 'exited') return { type: 'exited', exit, ...why };
-  // A copy stays active after a success of its own. Many programs answer SIGTERM with the status 0.
+  // The service stays active after a real success, so it was stopped. Many exit with 0 on SIGTERM.
   if (
     kind !== 'job' &&
     seen.isDown &&

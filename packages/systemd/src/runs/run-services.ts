@@ -5,21 +5,21 @@ import type { Original } from '../commands/service-copy.ts';
 import { runPrefix } from '../dbus/unit-names.ts';
 import { epochPath, escapeSpecifiers, guardName } from '../files/lease-binding.ts';
 
-/** A container has oneshots beside its copy: one creates its volumes, and one removes it. */
+/** The services of a run. A container also has oneshots that create its volumes and remove it. */
 export interface RunServices {
   readonly copy: UnitFile;
   readonly prepare?: UnitFile;
   readonly remove?: UnitFile;
 }
 
-/** A command gets this time between SIGTERM and SIGKILL. */
+/** The time that a command gets between SIGTERM and SIGKILL. */
 export const stopLimitMs = 10_000;
 
 export function runName(unit: string, id: string): string {
   return copyName(unit, `${runPrefix}${parseUnitName(unit).prefix.slice(0, 64)}-${id}`);
 }
 
-/** Returns the name of a unit that serves a copy. It has the same instance. */
+/** Returns the name of a helper unit of a run's service. It has the same instance. */
 export function sideName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
   return copyName(copy, `${parseUnitName(copy).prefix}-${role}`);
 }
@@ -37,7 +37,7 @@ export function quoteWords(words: readonly string[]): string {
     .join(' ');
 }
 
-/** Derives the copy of a service, without what `withSupervision` adds. */
+/** Derives the service that runs the command, without what `withSupervision` adds. */
 export function serviceCopy(original: Original, { work }: RunRequest): UnitFile {
   const { file } = original;
   const commands =
@@ -54,7 +54,7 @@ export function serviceCopy(original: Original, { work }: RunRequest): UnitFile 
   return deriveCopy(original, [...mountsOf(file), ...optionsOf('Service', lines)]);
 }
 
-/** `env` finds a program as a shell would, but a root of the unit's own may not have `env`. */
+/** Builds the command line. `env` searches PATH, but a unit with its own root may lack `env`. */
 function commandLine(file: UnitFile, words: readonly string[]): string {
   const hasRoot = ['RootDirectory', 'RootImage'].some((name) => lastOption(file, 'Service', name));
   const isDirect = hasRoot && words[0]?.startsWith('/') === true;
@@ -73,7 +73,7 @@ export function mountsOf({ options }: UnitFile): UnitOption[] {
   });
 }
 
-/** Binds a copy to the lease. The file of the epoch goes when the original leaves the machine. */
+/** Binds a run to the lease. The epoch file is optional, since it is removed with the original. */
 export function leaseOptions(unit: string, directory: string): UnitOption[] {
   return [
     ...optionsOf('Unit', [`BindsTo=${guardName}`, `After=${guardName}`]),
@@ -82,7 +82,8 @@ export function leaseOptions(unit: string, directory: string): UnitOption[] {
 }
 
 /**
- * Completes a copy. It stays loaded after its end, so that any musterd can read the exit status.
+ * Adds the timeout, streams and type to a run's service. The service stays loaded after its end, so
+ * that any musterd can read the exit status.
  * @param streams - the lines that say where its input and output are
  */
 export function withSupervision(
@@ -97,7 +98,7 @@ export function withSupervision(
     'RemainAfterExit=yes',
     'IgnoreSIGPIPE=no',
     `TimeoutStopSec=${stopLimitMs}ms`,
-    // musterd keeps the time itself. This limit holds while musterd is away.
+    // musterd enforces the timeout itself. This slightly longer one applies if musterd is down.
     ...(timeoutMs === undefined ? [] : [`${limit}=${Math.ceil(timeoutMs) + 1000}ms`]),
     ...streams,
   ];

@@ -8,7 +8,7 @@ import type { Writable } from 'node:stream';
 import type { RunOutput } from '@muster/core';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 
-/** A process outside the unit may have been handed its output, and may never close it. */
+/** How long to wait for output after the end, since another process may keep the socket open. */
 const lastOutputMs = 5_000;
 
 const names = [
@@ -22,7 +22,7 @@ export function removeSockets(directory: string): void {
   for (const [name] of names) rmSync(join(directory, name), { force: true });
 }
 
-/** Carries the input and output of a command. It holds only a few pieces of each. */
+/** Carries the input and output of a command, with backpressure: it buffers only a few chunks. */
 export class RunStreams {
   readonly #input = new PassThrough();
   readonly #output = new Readable({ objectMode: true, highWaterMark: 4, read: () => this.#flow() });
@@ -33,10 +33,10 @@ export class RunStreams {
   readonly #onEnd: () => void;
   #takesInput = true;
   #isAbandoned = false;
-  /** This timer runs from the end of the command to that of its output. */
+  /** Closes silent outputs. It runs from the end of the command until all output has been read. */
   #silence: NodeJS.Timeout | undefined;
 
-  /** @param onEnd - called when an output has ended, which the command probably has too */
+  /** @param onEnd - called when an output stream closes, which suggests that the command ended */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd;
   }
@@ -47,7 +47,7 @@ export class RunStreams {
 
   /**
    * Opens the three sockets, and returns the lines with which a service connects to them.
-   * @param beforeInput - is awaited before any input goes to the socket
+   * @param beforeInput - awaited before any input is written to the socket
    */
   async listen(
     directory: string,
@@ -67,7 +67,7 @@ export class RunStreams {
     return names.map(([name, option]) => `${option}=file:${escapeSpecifiers(directory)}/${name}`);
   }
 
-  /** Of several commands, only the first one gets the input. */
+  /** Pipes the input to `sink`. If a service has several commands, only the first one gets it. */
   feed(sink: Writable, before?: () => Promise<void>): void {
     sink.on('error', () => this.dropInput());
     const isEmpty = this.#input.writableEnded && this.#input.readableLength === 0;
@@ -105,7 +105,7 @@ export class RunStreams {
     this.#takesInput = false;
   }
 
-  /** Takes no more input, but does not let the command see an end of it. */
+  /** Discards further input without sending an end of file to the command. */
   dropInput(): void {
     this.#takesInput = false;
     for (const resolve of this.#writers) resolve();
@@ -126,7 +126,7 @@ export class RunStreams {
     for (const server of this.#servers) server.close();
     this.#silence = setInterval(() => {
       for (const source of this.#sources) {
-        // After a stall of musterd, the timer comes before the reads that are due.
+        // Defer the check: after a stall of musterd, timers fire before pending reads are handled.
         if (!source.isPaused()) setImmediate(() => source.isPaused() || source.destroy());
       }
     }, lastOutputMs).unref();

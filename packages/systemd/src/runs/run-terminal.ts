@@ -7,7 +7,7 @@ import type { RunStreams } from './run-streams.ts';
 import type { RunParts } from './run-units.ts';
 
 export interface Terminal {
-  /** These lines give the terminal to a service. */
+  /** The unit-file lines that attach a service to the terminal. */
   readonly lines: readonly string[];
   readonly resize: (size: WindowSize) => void;
 }
@@ -50,7 +50,7 @@ export async function openTerminal(
   const path = await units.ofService(holder, 'TTYPath');
   let wanted: WindowSize = first;
   const apply = async (size: WindowSize): Promise<void> => {
-    // The path of a closed terminal may already belong to another one.
+    // Skip outdated sizes, and a closed terminal, whose path may already belong to another one.
     if (size !== wanted || !isOpen()) return;
     const stty = ['stty', '-F', path, 'rows', `${size.rows}`, 'cols', `${size.columns}`];
     await runProgram(stty, { env, timeoutMs: commandTimeoutMs });
@@ -65,7 +65,7 @@ export async function openTerminal(
       'StandardOutput=tty',
       'StandardError=tty',
       `Environment=TERM=${term}`,
-      // An interactive shell ignores SIGTERM.
+      // Send SIGHUP too, because an interactive shell ignores SIGTERM.
       'SendSIGHUP=yes',
     ],
     resize: (size) => {

@@ -16,14 +16,14 @@ export interface RunParts extends CheckCommandOptions {
   readonly units: RunUnits;
 }
 
-/** `waiting`: a job is queued. `exited`: the unit stays active after its command has ended. */
+/** A unit's progress. It is `waiting` if a job is queued, and `exited` if it remains active. */
 type Phase = 'waiting' | 'running' | 'exited' | 'down';
 
-/** This is what runs ask of systemd. It connects when the first one does. */
+/** The systemd operations that `musterctl run` needs. It connects to D-Bus on first use. */
 export class RunUnits {
   readonly #options: CheckCommandOptions;
   readonly #closed = new AbortController();
-  /** A unit is listed once for each run that holds it. */
+  /** The units kept loaded with RefUnit, once for each run. They are renewed after a reconnect. */
   readonly #held: string[] = [];
   #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
 
@@ -46,7 +46,7 @@ export class RunUnits {
   write(name: string, file: UnitFile): void {
     const path = this.pathOf(name);
     replaceFile(path, serializeUnitFile(file), { temporary: `${path}.tmp`, mode: 0o644 });
-    // systemd looks for new files only after the directory's time has changed, which is coarse.
+    // Touch the directory, because systemd rescans it only when its coarse time stamp changes.
     const now = (performance.timeOrigin + performance.now()) / 1000;
     utimesSync(this.pathOf(''), now, now);
   }
@@ -59,7 +59,7 @@ export class RunUnits {
 
   async release(name: string): Promise<void> {
     this.#held.splice(this.#held.indexOf(name), 1);
-    // A reference that could not be removed ends with its connection.
+    // A failure is harmless, because systemd drops the reference when the connection closes.
     await Promise.allSettled([this.#calls().call('UnrefUnit', 's', [name])]);
   }
 
@@ -96,13 +96,13 @@ export class RunUnits {
     return subState === 'exited' && job === null ? 'exited' : 'running';
   }
 
-  /** Returns '' if the unit has not been started since systemd loaded it. */
+  /** Returns the unit's invocation id, or '' if it has not been started since systemd loaded it. */
   async invocation(name: string): Promise<string> {
     const id = await this.ofUnit(name, 'InvocationID');
     return Buffer.isBuffer(id) ? id.toString('hex') : '';
   }
 
-  /** Unlike `readRun`, this also has the exit of a success, which may be a signal. */
+  /** Like `readRun`, but also returns the exit status or signal of a successful run. */
   async end(name: string): Promise<UnitRun> {
     const read = (from: string, property: string): Promise<unknown> =>
       this.#calls().property(name, from, property);
