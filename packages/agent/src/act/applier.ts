@@ -1,14 +1,15 @@
-import type { Clock, Log, Systemd } from '@muster/core';
 import {
   backoffMs,
+  groupBy,
   HostUnitError,
   isJobDone,
   MusterError,
   StoreUnavailableError,
   SystemdUnavailableError,
 } from '@muster/core';
-import { checkpointBefore } from '../decide/checkpoint-before.ts';
+import type { Clock, Log, Systemd } from '@muster/core';
 import type { SortedTasks } from '../decide/hold-back.ts';
+import { checkpointBefore } from '../decide/plan.ts';
 import { problemOf } from '../decide/states.ts';
 import type { Problem } from '../decide/states.ts';
 import type { JobType, UnitTask } from '../decide/unit-task.ts';
@@ -364,9 +365,7 @@ export class Applier {
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
     // An outage of systemd or etcd is not published as a problem of the unit.
-    if (!isOutage) {
-      this.#problems.set(task.unit, problemOf(error, task.revision));
-    }
+    if (!isOutage) this.#problems.set(task.unit, problemOf(error, task.revision));
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },
       'cannot carry out a task for a unit now',
@@ -388,15 +387,11 @@ const maxLines = 20;
 
 /** Logs the tasks that were carried out. */
 export function logTasks(log: Pick<Log, 'info'>, tasks: readonly UnitTask[]): void {
-  const kinds = new Map<string, { details: object; units: string[] }>();
-  for (const { unit, job, reason, write, remove } of tasks) {
+  const kinds = groupBy(tasks, (t) => `${t.job} ${t.reason} ${t.write !== null} ${t.remove}`);
+  for (const alike of kinds.values()) {
+    const [{ job, reason, write, remove }] = alike;
     const details = { job, reason, wrote: write !== null, removed: remove };
-    const key = `${job} ${reason} ${details.wrote} ${remove}`;
-    const kind = kinds.get(key) ?? { details, units: [] };
-    kind.units.push(unit);
-    kinds.set(key, kind);
-  }
-  for (const { details, units } of kinds.values()) {
+    const units = alike.map(({ unit }) => unit);
     if (units.length > maxLines) log.info({ units, ...details }, 'carried out a task for units');
     else for (const unit of units) log.info({ unit, ...details }, 'carried out a task for a unit');
   }

@@ -1,4 +1,4 @@
-import { MusterError, networkNames } from '@muster/core';
+import { groupBy, MusterError, networkNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
 import { copiesByRoute, routeKey, tableOf } from '@muster/core/routes';
 import type { Route, RouteCopy } from '@muster/core/routes';
@@ -14,7 +14,7 @@ export class OwnAddresses {
   readonly #clock: Clock;
   /** When each unit's address was withdrawn. For a unit not in here, the first query sets it. */
   readonly #outSince = new Map<string, number | null>();
-  /** Caches up to two live addresses for each `sharedName`, per version of the records. */
+  /** Caches the addresses that are up for each `sharedName`, per version of the records. */
   readonly #upByName = new WeakMap<Records, ReadonlyMap<string, readonly Address[]>>();
   readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteCopy[]>>();
 
@@ -96,15 +96,12 @@ export class OwnAddresses {
   }
 
   #up(records: Records): ReadonlyMap<string, readonly Address[]> {
-    const known = this.#upByName.get(records);
-    if (known !== undefined) return known;
-    const byName = new Map<string, Address[]>();
-    for (const address of records.values()) {
-      if (!address.isUp) continue;
-      const name = sharedName(address.unit);
-      // Two addresses are enough to tell whether a copy other than a given one is up.
-      byName.set(name, [address, ...(byName.get(name) ?? []).slice(0, 1)]);
-    }
+    const byName =
+      this.#upByName.get(records) ??
+      groupBy(
+        [...records.values()].filter(({ isUp }) => isUp),
+        ({ unit }) => sharedName(unit),
+      );
     this.#upByName.set(records, byName);
     return byName;
   }

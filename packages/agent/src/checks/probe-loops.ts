@@ -4,7 +4,6 @@ import { afterFailure, afterPass, afterVoid, nextProbeAt, timeoutOf } from './co
 import type { Count } from './counting.ts';
 import { advisoryKey } from './service-files.ts';
 import type { Checked } from './service-files.ts';
-import { Slots } from './slots.ts';
 
 export interface ProbeOptions {
   readonly prober: Prober;
@@ -148,5 +147,27 @@ export class ProbeLoops {
       log.warn({ unit, question, answer, excerpt: result.excerpt }, 'a unit fails its check');
     } else if (before.state.status === 'failing') log.info({ unit }, 'a unit passes its check now');
     this.#onChange();
+  }
+}
+
+/** Limits how many tasks run at once. The others wait in the order of their arrival. */
+class Slots {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free -= 1;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#free += 1;
+      else next();
+    }
   }
 }

@@ -1,7 +1,7 @@
 import { factsOf, isActive } from '@muster/core';
-import type { CheckTally, Crash, RunNote, StateReport, Systemd, UnitRun } from '@muster/core';
+import type { CheckTally, Crash, RunNote, Systemd, UnitRun } from '@muster/core';
 import type { Checkpoints } from '../act/checkpoints.ts';
-import type { Problem } from '../decide/states.ts';
+import type { HealthFields, Problem } from '../decide/states.ts';
 import { readContent } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { FileOptions } from '../prepare/placed-unit.ts';
@@ -18,9 +18,6 @@ import type { Checked, ServiceFile } from './service-files.ts';
 export interface HealthOptions extends ProbeOptions, FileOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
-
-/** The fields of a unit's state that `UnitHealth` provides. */
-export type Health = Pick<StateReport, 'check' | 'crash'>;
 
 /** What `UnitHealth` needs from a pass, besides the units' inputs. */
 export interface HealthEvents {
@@ -86,7 +83,7 @@ export class UnitHealth {
   }
 
   /** Call this when a unit's state has been written to etcd. */
-  published({ crash }: Health): void {
+  published({ crash }: HealthFields): void {
     if (crash !== undefined && !this.#publishedAt.has(crash))
       this.#publishedAt.set(crash, this.#options.clock.monotonic());
   }
@@ -115,7 +112,7 @@ export class UnitHealth {
    * @param run - null if systemd was not asked, because the unit has not changed
    * @throws if systemd does not respond; nothing is recorded then
    */
-  async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<Health> {
+  async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<HealthFields> {
     const { unit, checkpoint, loaded } = input;
     const file = this.#files.get(input);
     const before = events.checkpoints.noteOf(unit);

@@ -1,4 +1,4 @@
-import { isActive } from '@muster/core';
+import { groupBy, isActive } from '@muster/core';
 import { isUp } from './is-up.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
@@ -142,14 +142,9 @@ export function planLeave(
 }
 
 function withFollowers(units: Iterable<string>, bonds: readonly Bond[]): ReadonlySet<string> {
-  const followers = new Map<string, string[]>();
-  for (const [cause, follower] of bonds) {
-    const known = followers.get(cause) ?? [];
-    known.push(follower);
-    followers.set(cause, known);
-  }
+  const byCause = groupBy(bonds, ([cause]) => cause);
   const all = new Set(units);
   // This loop also visits the entries that it adds, which makes the result transitive.
-  for (const unit of all) for (const follower of followers.get(unit) ?? []) all.add(follower);
+  for (const unit of all) for (const [, follower] of byCause.get(unit) ?? []) all.add(follower);
   return all;
 }

@@ -1,7 +1,6 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { checkpointBefore } from './checkpoint-before.ts';
-import { planUnit } from './plan.ts';
+import { checkpointBefore, planUnit } from './plan.ts';
 import type { MachineFacts, UnitInput } from './unit-task.ts';
 
 const facts: MachineFacts = {

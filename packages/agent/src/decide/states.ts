@@ -111,7 +111,7 @@ function shownDownload(download: Download | undefined): Download | undefined {
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
-/** Truncates tree digests, because deployers see all states and could mount a tree by its digest. */
+/** Truncates tree digests, since deployers see all states and could mount a tree by its digest. */
 function withShortDigests(text: string): string {
   const stored = `(/trees/|/objects/|${storedImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');
@@ -209,10 +209,10 @@ export function sameDownload(a: Download, b: Download): boolean {
   );
 }
 
-export function sameHealth(
-  a: Pick<StateReport, 'check' | 'crash'>,
-  b: Pick<StateReport, 'check' | 'crash'>,
-): boolean {
+/** The fields of a unit's state that come from its health check and its crashes. */
+export type HealthFields = Pick<StateReport, 'check' | 'crash'>;
+
+export function sameHealth(a: HealthFields, b: HealthFields): boolean {
   return (
     a.check?.status === b.check?.status &&
     a.check?.isOutdated === b.check?.isOutdated &&

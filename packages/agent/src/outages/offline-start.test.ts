@@ -4,8 +4,7 @@ import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
 import { planUnit } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';
-import { OutageTimer } from './outage-timer.ts';
-import { planOffline, offlineStartBarrier, OfflineStart } from './offline-start.ts';
+import { OfflineStart, offlineStartBarrier, OutageTimer, planOffline } from './offline-start.ts';
 
 const facts: MachineFacts = {
   bootId: 'b',

@@ -14,6 +14,9 @@ import type { Entries, Manifest, UnitHost } from '@muster/core/files';
 import { destinationsOnHost } from './placed-unit.ts';
 import type { PlacedUnit } from './placed-unit.ts';
 
+/** Returns the entries of a source's tree, indexed by path. */
+type EntryLookup = (place: string) => Entries;
+
 /**
  * Checks a unit's `Files=` mounts before the old version is stopped. Throws a message for the user
  * if the start would fail, or would write into the file store.
@@ -41,10 +44,7 @@ export async function checkPlacement(
   if (problem !== undefined) throw new InvalidInputError(problem);
 }
 
-function hostPathProblems(
-  { file, layout }: PlacedUnit,
-  entriesAt: (place: string) => Entries,
-): string[] {
+function hostPathProblems({ file, layout }: PlacedUnit, entriesAt: EntryLookup): string[] {
   return layout.paths.flatMap((path) => {
     const { option, place, inside, index } = path;
     const line = lineAt(file, index);
@@ -70,10 +70,7 @@ const neededKinds: Readonly<Record<string, string>> = {
 };
 
 /** Finds missing mount points. musterctl adds them, but a specifier may expand differently here. */
-function mountPointProblems(
-  { layout, digests }: PlacedUnit,
-  entriesAt: (place: string) => Entries,
-): string[] {
+function mountPointProblems({ layout, digests }: PlacedUnit, entriesAt: EntryLookup): string[] {
   return [...digests.keys()].flatMap((place) => {
     const missing = missingMountPoints(layout, place, entriesAt).at(-1);
     if (missing === undefined) return [];
@@ -84,7 +81,7 @@ function mountPointProblems(
 /** Finds bind mounts of host paths for which musterctl guessed the wrong kind of mount point. */
 async function bindProblems(
   { layout }: PlacedUnit,
-  entriesAt: (place: string) => Entries,
+  entriesAt: EntryLookup,
   host: UnitHost,
 ): Promise<string[]> {
   const problems: string[] = [];

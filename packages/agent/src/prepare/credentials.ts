@@ -1,6 +1,6 @@
 import { mayNameCredentials } from '@muster/core';
+import { credentialNeeds } from '../credentials/credential-keeper.ts';
 import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
-import { credentialNeeds } from '../credentials/credential-use.ts';
 import { madeAtStart } from '../credentials/made-at-start.ts';
 import type { Provider } from './provider.ts';
 

@@ -30,7 +30,7 @@ export interface PreparedUnit {
   readonly assignment: Assignment | null;
 }
 
-/** A preparation step. It must be repeatable and leave running units alone. Users see its errors. */
+/** A preparation step. It must be repeatable and not touch running units. Users see its errors. */
 export type Provide = (attempt: Attempt) => Promise<void>;
 
 /** One attempt to make a unit ready. The providers work on it one after the other. */

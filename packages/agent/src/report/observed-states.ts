@@ -2,9 +2,9 @@ import { isActive, sameTimer, waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { Download } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
-import type { Health, HealthEvents, UnitHealth } from '../checks/unit-health.ts';
+import type { HealthEvents, UnitHealth } from '../checks/unit-health.ts';
 import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
-import type { Problem } from '../decide/states.ts';
+import type { HealthFields, Problem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
 import type { Flaps } from './flaps.ts';
@@ -91,7 +91,7 @@ export class ObservedStates {
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#timers.update(inputs, events.ended);
-    const healths = new Map<string, Health>();
+    const healths = new Map<string, HealthFields>();
     const problems = new Map(events.problems);
     for (const input of inputs) {
       const { unit } = input;

@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import {
   checkUnitFile,
   checkUnitName,
+  groupBy,
   locateOptions,
+  mayBeQuadlet,
   parseIfValid,
   parseUnitName,
   readSystemdFindings,
   templateOf,
-  mayBeQuadlet,
   withServiceNames,
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
@@ -57,14 +58,15 @@ export async function analyzeUnits(
   options: AnalyzeOptions,
 ): Promise<Map<string, readonly SystemdFinding[]>> {
   const found = new Map<string, readonly SystemdFinding[]>();
-  const groups = [...groupSame(files).values()];
+  const valid = [...files].filter(([unit]) => checkUnitName(unit) === null);
+  // Only the first file of each group is checked, and its findings apply to the others.
+  const groups = [...groupBy(valid, ([unit, text]) => lintKey(unit, text)).values()];
   for (let at = 0; at < groups.length; at += filesPerRun) {
     const part = groups.slice(at, at + filesPerRun);
-    const texts = new Map(part.map(([first = '']) => [first, files.get(first) ?? '']));
-    const findings = await analyzeOnce(texts, options);
+    const findings = await analyzeOnce(new Map(part.map(([first]) => first)), options);
     for (const units of part) {
-      const ofAll = findings.get(units[0] ?? '');
-      if (ofAll !== undefined) for (const unit of units) found.set(unit, ofAll);
+      const ofAll = findings.get(units[0][0]);
+      if (ofAll !== undefined) for (const [unit] of units) found.set(unit, ofAll);
     }
   }
   return found;
@@ -77,19 +79,6 @@ export async function analyzeUnits(
 export function lintKey(unit: string, text: string): string {
   const isNameless = unit.endsWith('.service') && !text.includes('%') && !text.includes(unit);
   return `${templateOf(unit) ?? (isNameless ? '.service' : unit)}\n${text}`;
-}
-
-/** Groups units for which one check is enough. */
-function groupSame(files: ReadonlyMap<string, string>): Map<string, string[]> {
-  const groups = new Map<string, string[]>();
-  for (const [unit, text] of files) {
-    if (checkUnitName(unit) !== null) continue;
-    const key = lintKey(unit, text);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [unit]);
-    else group.push(unit);
-  }
-  return groups;
 }
 
 async function analyzeOnce(

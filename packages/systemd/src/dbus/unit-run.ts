@@ -116,14 +116,8 @@ export function wasStartLimitHit(end: ServiceEnd): boolean {
   );
 }
 
-const codes: ReadonlyMap<number, ProcessExit['code']> = new Map([
-  [1, 'exited'],
-  [2, 'killed'],
-  [3, 'dumped'],
-]);
-
 /** Converts a waitid(2) code and status. Returns null for 0, when no process has ended. */
 export function exitOf(siCode: number, status: number): ProcessExit | null {
-  const code = codes.get(siCode);
+  const code = (['exited', 'killed', 'dumped'] as const)[siCode - 1];
   return code === undefined ? null : { code, status };
 }

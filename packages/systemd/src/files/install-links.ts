@@ -201,11 +201,10 @@ function targetOf(unit: string, path: string): string {
 /** Removes a directory if it is empty, and returns whether it is gone. */
 function removeIfEmpty(directory: string): boolean {
   try {
-    rmdirSync(directory);
+    unlessMissing(() => rmdirSync(directory));
     return true;
   } catch (error) {
     if (errnoCode(error) === 'ENOTEMPTY') return false;
-    if (errnoCode(error) === 'ENOENT') return true;
     throw error;
   }
 }

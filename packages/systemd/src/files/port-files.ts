@@ -1,7 +1,9 @@
-import { hash as digest } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { hash as digest } from 'node:crypto';
 import { dirname } from 'node:path';
 import { factsOf } from '@muster/core';
+import type { UnitPorts } from '@muster/core/routes';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, writingTo } from './replace-file.ts';
 
@@ -20,7 +22,7 @@ export function addPortFile(name: string, text: string, directory: string): stri
 }
 
 /** Returns the port of each unit that has an environment file for `Ports=auto`. */
-export function readPorts(directory: string): Map<string, number> {
+function readPorts(directory: string): Map<string, number> {
   const folder = `${directory}/port`;
   const ports = new Map<string, number>();
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
@@ -32,7 +34,7 @@ export function readPorts(directory: string): Map<string, number> {
 }
 
 /** Writes a unit's port file, or removes it if `port` is null. @throws {CannotWriteError} */
-export function writePort(directory: string, name: string, port: number | null): void {
+function writePort(directory: string, name: string, port: number | null): void {
   const path = portPath(directory, name);
   if (port === null) return writingTo(path, () => rmSync(path, { force: true }));
   writingTo(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
@@ -42,4 +44,21 @@ export function writePort(directory: string, name: string, port: number | null):
 /** Returns the path of a unit's port file. It is hashed, because systemd treats it as a glob. */
 function portPath(directory: string, name: string): string {
   return `${directory}/port/${digest('sha1', name)}`;
+}
+
+/** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
+export function localPorts(directory: string): UnitPorts {
+  return {
+    given: async () => readPorts(directory),
+    set: async (name, port) => writePort(directory, name, port),
+    listening,
+  };
+}
+
+/** Reads the listening ports from /proc. A trial `listen` could steal a starting unit's port. */
+async function listening(): Promise<ReadonlySet<number>> {
+  const paths = ['/proc/net/tcp', ...(existsSync('/proc/net/tcp6') ? ['/proc/net/tcp6'] : [])];
+  const tables = await Promise.all(paths.map((path) => readFile(path, 'utf8')));
+  const rows = tables.join('\n').matchAll(/^ *\d+: \w+:(\w+) \S+ 0A /gm);
+  return new Set(Array.from(rows, ([, port = '']) => parseInt(port, 16)));
 }

@@ -44,7 +44,7 @@ beforeEach(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'muster-test-bound-'));
   mkdirSync(join(scratch, 'muster'));
   units = open();
-  units.setDeadlines({ stopAt: 1_000, killAt: 2_000 });
+  units.guard.setDeadlines({ stopAt: 1_000, killAt: 2_000 });
   await write(bound);
 });
 afterEach(() => rmSync(scratch, { recursive: true }));
@@ -107,7 +107,7 @@ test('a mark that cannot be written is written later, and lists still work', () 
   units.update([]);
   mkdirSync(marks);
   units.update([]);
-  expect([...units.fenced().keys()]).toEqual(['a.service']);
+  expect([...units.guard.fenced().keys()]).toEqual(['a.service']);
 });
 
 test('the guard of another version that cannot be replaced still gets its deadlines', () => {
@@ -116,7 +116,7 @@ test('the guard of another version that cannot be replaced still gets its deadli
   // This makes the write fail, as a full /run does.
   mkdirSync(`${script}.${process.pid}.tmp`);
   units = open();
-  units.limitDeadlines({ stopAt: 500, killAt: 800 });
+  units.guard.limitDeadlines({ stopAt: 500, killAt: 800 });
   expect(readFileSync(join(scratch, 'muster/lease'), 'utf8').trim()).toBe('50 80');
   rmSync(`${script}.${process.pid}.tmp`, { recursive: true });
   units.list();

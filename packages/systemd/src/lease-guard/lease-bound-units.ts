@@ -1,4 +1,4 @@
-import type { FileWrite, LeaseDeadlines, LoadedUnit, Revision } from '@muster/core';
+import type { FileWrite, LoadedUnit, Revision } from '@muster/core';
 import { runPrefix } from '../dbus/unit-names.ts';
 import { guardName, isLeaseBound } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
@@ -17,7 +17,7 @@ interface WriteContext {
  */
 export class LeaseBoundUnits {
   readonly files: UnitFiles;
-  readonly #guard: LeaseGuard;
+  readonly guard: LeaseGuard;
   /** Units that systemd may have loaded as lease-bound, even if their files have changed since. */
   readonly #loaded = new Set<string>();
   /**
@@ -29,7 +29,7 @@ export class LeaseBoundUnits {
   constructor(options: LeaseGuardOptions) {
     this.files = new UnitFiles(options.unitDirectory, options.directory);
     this.files.prepare();
-    this.#guard = new LeaseGuard(options);
+    this.guard = new LeaseGuard(options);
     // Units of an earlier musterd process are still running and need the guard from the start.
     this.list();
   }
@@ -45,11 +45,11 @@ export class LeaseBoundUnits {
   ): Promise<FileWrite> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
-      this.#guard.install();
+      this.guard.install();
       if (this.files.isUnbound(name)) await startGuard();
-      this.#guard.install();
-      this.#guard.setEpoch(name, file.epoch ?? 0);
-    } else this.#guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
+      this.guard.install();
+      this.guard.setEpoch(name, file.epoch ?? 0);
+    } else this.guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
     const written = this.files.write(name, file, hostDirectories);
     this.#updateGuard();
     return written;
@@ -57,7 +57,7 @@ export class LeaseBoundUnits {
 
   remove(name: string): void {
     this.files.remove(name);
-    this.#guard.forget(name);
+    this.guard.forget(name);
     this.#loaded.delete(name);
     this.#updateGuard();
   }
@@ -78,16 +78,8 @@ export class LeaseBoundUnits {
     return files;
   }
 
-  setDeadlines(deadlines: LeaseDeadlines): void {
-    this.#guard.setDeadlines(deadlines);
-  }
-
-  limitDeadlines(deadlines: LeaseDeadlines): void {
-    this.#guard.limitDeadlines(deadlines);
-  }
-
   setEpoch(name: string, epoch: Revision): void {
-    if (this.files.bound.has(name)) this.#guard.setEpoch(name, epoch);
+    if (this.files.bound.has(name)) this.guard.setEpoch(name, epoch);
   }
 
   /** Compares a new list of systemd's loaded units with the last one. Call this with every list. */
@@ -109,26 +101,22 @@ export class LeaseBoundUnits {
 
   /** Returns whether the unit is bound to the lease, and the last guard has decided to end. */
   hasEndingGuard(name: string): boolean {
-    return this.files.bound.has(name) && this.#guard.isEnding();
+    return this.files.bound.has(name) && this.guard.isEnding();
   }
 
   noteFenced(names: readonly string[]): void {
-    this.#guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
-  }
-
-  fenced(): ReadonlyMap<string, number> {
-    return this.#guard.fenced();
+    this.guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
   }
 
   forgetFenced(name: string, note?: number): void {
     if (this.files.bound.has(name) || name.startsWith(runPrefix))
-      this.#guard.forgetFenced(name, note);
+      this.guard.forgetFenced(name, note);
   }
 
   /** Marks the units as fenced. Returns false instead of throwing, so that listing still works. */
   #tryToMark(units: readonly string[]): boolean {
     try {
-      this.#guard.noteFenced(units);
+      this.guard.noteFenced(units);
       return true;
     } catch {
       return false;
@@ -156,8 +144,8 @@ export class LeaseBoundUnits {
     for (const name of this.files.bound) this.#loaded.add(name);
     this.#wasGuardNeeded = this.#loaded.size > 0;
     try {
-      if (this.#loaded.size > 0) this.#guard.install();
-      else this.#guard.uninstall();
+      if (this.#loaded.size > 0) this.guard.install();
+      else this.guard.uninstall();
     } catch (error) {
       if (!(error instanceof CannotWriteError)) throw error;
     }

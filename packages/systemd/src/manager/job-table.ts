@@ -38,9 +38,7 @@ export class JobTable {
       request.onGone();
       return { unit: request.unit, type: request.type, result };
     }
-    const requests = this.#requests.get(path);
-    if (requests === undefined) this.#requests.set(path, [request]);
-    else requests.push(request);
+    this.#requests.set(path, [...(this.#requests.get(path) ?? []), request]);
     return null;
   }
 

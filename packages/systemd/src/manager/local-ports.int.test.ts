@@ -4,10 +4,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { CheckCommands } from '../commands/check-commands.ts';
 import { observe } from '../contract/observe.ts';
+import { localPorts } from '../files/port-files.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
-import { localPorts } from './local-ports.ts';
 import { openSystemd } from './manager.ts';
 
 test('a port on which a process listens is seen', async () => {

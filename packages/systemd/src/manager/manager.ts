@@ -29,12 +29,12 @@ import {
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
+import { localPorts } from '../files/port-files.ts';
 import { readRunMark, writeRunMark } from '../files/run-marks.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
 import { ExecWaits, isBeforeExec } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
-import { localPorts } from './local-ports.ts';
 import { LocalTimers } from './local-timers.ts';
 import { SkippedStarts } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
@@ -260,11 +260,11 @@ class LocalSystemd implements Systemd {
   }
 
   async extendLease(deadlines: LeaseDeadlines): Promise<void> {
-    this.#units.setDeadlines(deadlines);
+    this.#units.guard.setDeadlines(deadlines);
   }
 
   async shortenLease(deadlines: LeaseDeadlines): Promise<void> {
-    this.#units.limitDeadlines(deadlines);
+    this.#units.guard.limitDeadlines(deadlines);
   }
 
   async leaseBoundUnits(): Promise<ReadonlySet<string>> {
@@ -280,7 +280,7 @@ class LocalSystemd implements Systemd {
   }
 
   async fenced(): Promise<ReadonlyMap<string, number>> {
-    return this.#units.fenced();
+    return this.#units.guard.fenced();
   }
 
   async clearFenced(name: string, note?: number): Promise<void> {

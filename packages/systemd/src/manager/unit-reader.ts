@@ -18,12 +18,11 @@ interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock'
 /** Reads properties of single units. Units that systemd does not know are missing in the result. */
 export class UnitReader {
   readonly #calls: ManagerCalls;
-  readonly #exportDirectory: string;
   readonly #options: ReaderOptions;
 
   constructor(options: ReaderOptions) {
     this.#calls = options.calls;
-    this.#exportDirectory = options.exportDirectory;
+
     this.#options = options;
   }
 
@@ -35,7 +34,7 @@ export class UnitReader {
       units.map(({ name }) => name),
       async (name) => {
         const invocationId = isActive.has(name)
-          ? exportedInvocation(this.#exportDirectory, name)
+          ? exportedInvocation(this.#options.exportDirectory, name)
           : null;
         if (invocationId === null) return this.#run(name);
         const result = resultInterface(name) === null ? null : 'success';
@@ -76,7 +75,7 @@ export class UnitReader {
   /** Returns 0 if the service has no main process. */
   async mainPid(name: string): Promise<number> {
     // Reading the property would load a service that has ended.
-    if (exportedInvocation(this.#exportDirectory, name) === null) return 0;
+    if (exportedInvocation(this.#options.exportDirectory, name) === null) return 0;
     return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
   }
 

@@ -1,14 +1,13 @@
 import { backoffMs, messageOf, RunRefusedError, SystemdRefusedError } from '@muster/core';
 import type { RunHandle, RunRequest, RunResult } from '@muster/core';
 import { readLoggedEnd } from '../commands/logged-end.ts';
-import { holdInput, inputScope } from './hold-input.ts';
 import { runJournal } from './run-journal.ts';
 import { writeNote } from './run-notes.ts';
 import type { Note, StopReason } from './run-notes.ts';
 import { resultOf } from './run-result.ts';
 import { sideName, withSupervision } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
-import { removeSockets, RunStreams } from './run-streams.ts';
+import { holdInput, inputScope, removeSockets, RunStreams } from './run-streams.ts';
 import { openTerminal } from './run-terminal.ts';
 import type { Terminal } from './run-terminal.ts';
 import type { RunParts } from './run-units.ts';
