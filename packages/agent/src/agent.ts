@@ -11,22 +11,22 @@ import type {
   Systemd,
 } from '@muster/core';
 import { Applier } from './act/applier.ts';
-import { AutoPorts } from './act/auto-ports.ts';
+import { AutoPortAllocator } from './act/auto-ports.ts';
 import type { AutoPortOptions } from './act/auto-ports.ts';
-import { Checkpoints } from './act/checkpoints.ts';
-import { FileComparison } from './act/file-comparison.ts';
-import { FirstStarts } from './act/first-starts.ts';
-import { JobEnds } from './act/job-ends.ts';
-import { Leaving } from './act/leaving.ts';
-import type { LeavingOptions } from './act/leaving.ts';
+import { CheckpointCache } from './act/checkpoints.ts';
+import { DrainController } from './act/drain-controller.ts';
+import type { DrainControllerOptions } from './act/drain-controller.ts';
+import { UnitFileComparer } from './act/file-comparison.ts';
+import { JobTracker } from './act/job-tracker.ts';
+import { NewUnitFastPath } from './act/new-unit-fast-path.ts';
 import type { AgentObserver } from './act/observer.ts';
-import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
+import { indexUnitsByName, isSamePassInputs, UnitInputCollector } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
-import { ReadAhead } from './act/read-ahead.ts';
-import { recheckStarts } from './act/recheck-starts.ts';
+import { refreshUnitsBeforeStart } from './act/refresh-units.ts';
 import { TaskPlanner } from './act/task-planner.ts';
-import { UnitHealth } from './checks/unit-health.ts';
-import { Healing } from './decide/healing.ts';
+import { UnitFilePrefetcher } from './act/unit-file-prefetcher.ts';
+import { UnitHealthMonitor } from './checks/unit-health.ts';
+import { HealingPolicy } from './decide/healing.ts';
 import { isUp } from './decide/is-up.ts';
 import { planUnit } from './decide/plan.ts';
 import { isStartRequested } from './decide/requested-start.ts';
@@ -34,11 +34,11 @@ import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide
 import type { KeptFiles } from './outages/kept-files.ts';
 import { planOffline } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
-import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
-import { probingWithFiles } from './prepare/placed-unit.ts';
+import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
+import { withFileAwareProber } from './prepare/placed-unit.ts';
 import { Preparations } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
-import { providersOf } from './prepare/providers.ts';
+import { createProviders } from './prepare/providers.ts';
 import type { ProviderOptions } from './prepare/providers.ts';
 import { ObservedStates } from './report/observed-states.ts';
 import type { PassEvents } from './report/observed-states.ts';
@@ -51,7 +51,7 @@ const filesEveryMs = 30_000;
 
 const maxRestMs = 50;
 
-export interface AgentOptions extends AutoPortOptions, ProviderOptions, LeavingOptions {
+export interface AgentOptions extends AutoPortOptions, ProviderOptions, DrainControllerOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
   readonly prober: Prober;
@@ -80,7 +80,7 @@ interface Pass {
   readonly source: AssignmentSource;
   readonly signal: AbortSignal;
   readonly snapshot: AgentSnapshot;
-  readonly checkpoints: Checkpoints;
+  readonly checkpoints: CheckpointCache;
   readonly endedBefore: readonly JobEnd[];
   readonly texts: UnitFileReader;
 }
@@ -107,32 +107,32 @@ interface Plan {
  * Each pass compares a snapshot of the assignments with a list of systemd's units. `planUnit`
  * decides the next step of each unit, and `Applier` carries it out. If a read fails, the pass does
  * nothing. If musterd dies in between, the next one continues from the checkpoints in /run/muster.
- * `FirstStarts` lets a few new units go ahead of that comparison.
+ * `NewUnitFastPath` lets a few new units go ahead of that comparison.
  */
 export class Agent {
   /** Drains clients from a unit before it stops, and from all units before a shutdown. */
-  readonly leaving: Leaving;
+  readonly leaving: DrainController;
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
   readonly #providers: readonly Provider[];
   readonly #preparations: Preparations;
-  readonly #ports: AutoPorts;
+  readonly #ports: AutoPortAllocator;
   readonly #states: ObservedStates;
   readonly #publisher: Publisher;
-  readonly #health: UnitHealth;
+  readonly #health: UnitHealthMonitor;
   readonly #fence: SelfFencing;
   /** Null until the checkpoints have been loaded. */
-  #checkpoints: Checkpoints | null = null;
+  #checkpoints: CheckpointCache | null = null;
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
-  readonly #healing: Healing;
-  readonly #comparison: FileComparison;
+  readonly #healing: HealingPolicy;
+  readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
-  readonly #inputs = new UnitInputs((hash) => this.#options.keptFiles?.excerptOf(hash));
-  readonly #readAhead = new ReadAhead();
-  readonly #firstStarts: FirstStarts;
-  readonly #jobs: JobEnds;
+  readonly #inputs = new UnitInputCollector((hash) => this.#options.keptFiles?.excerptOf(hash));
+  readonly #readAhead = new UnitFilePrefetcher();
+  readonly #firstStarts: NewUnitFastPath;
+  readonly #jobs: JobTracker;
   /** The units that the previous pass restarted because it found them down. */
   #healed: ReadonlySet<string> = new Set();
   #wasRegistered = false;
@@ -166,23 +166,23 @@ export class Agent {
       },
     });
     this.#applier = new Applier(options);
-    this.#jobs = new JobEnds(options, this.#applier);
-    this.#providers = providersOf(options);
-    this.#firstStarts = new FirstStarts(options, this.#providers);
+    this.#jobs = new JobTracker(options, this.#applier);
+    this.#providers = createProviders(options);
+    this.#firstStarts = new NewUnitFastPath(options, this.#providers);
     const unsettle = (): void => {
       this.#settled = null;
       this.#hasNews = true;
       this.#loop.kick();
     };
     this.#preparations = new Preparations(this.#providers, unsettle);
-    this.#ports = new AutoPorts(options, unsettle);
+    this.#ports = new AutoPortAllocator(options, unsettle);
     const prober = this.#ports.resolving(options.prober);
-    this.#health = new UnitHealth(probingWithFiles({ ...options, prober }), unsettle);
-    this.leaving = new Leaving(options, this.#health, unsettle);
+    this.#health = new UnitHealthMonitor(withFileAwareProber({ ...options, prober }), unsettle);
+    this.leaving = new DrainController(options, this.#health, unsettle);
     this.#states = new ObservedStates(options, this.#health);
     this.#publisher = new Publisher(options, this.#states, this.#health);
-    this.#healing = new Healing(log);
-    this.#comparison = new FileComparison(log);
+    this.#healing = new HealingPolicy(log);
+    this.#comparison = new UnitFileComparer(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
     this.#fence = new SelfFencing(options);
   }
@@ -208,7 +208,12 @@ export class Agent {
         this.#loop.kick();
       }),
     ];
-    const parts = [this.#loop, this.#fence, offlineStart, ...this.#providers.map((p) => p.keeper)];
+    const parts = [
+      this.#loop,
+      this.#fence,
+      offlineStart,
+      ...this.#providers.map((p) => p.controller),
+    ];
     await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
     this.#health.close();
     for (const undo of unsubscribe) undo?.();
@@ -220,7 +225,7 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     if (checkpoints === null) return;
     const snapshot = registry.snapshot();
-    const loaded = byName(await systemd.listUnits());
+    const loaded = indexUnitsByName(await systemd.listUnits());
     await this.#inputs.readMarks(snapshot, checkpoints, systemd);
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     await this.#publisher.publish(inputs, {
@@ -302,7 +307,10 @@ export class Agent {
     if (finished.length > 0) {
       await this.#jobs.record(ended, checkpoints);
       const inputs = await this.#firstStarts.read(finished, known);
-      this.#healing.observeEnds(ended, byName(inputs.flatMap(({ loaded }) => loaded ?? [])));
+      this.#healing.observeEnds(
+        ended,
+        indexUnitsByName(inputs.flatMap(({ loaded }) => loaded ?? [])),
+      );
       const events = this.#events(snapshot, ended, checkpoints);
       await this.#publisher.publish(inputs, { ...events, isPartial: true });
     }
@@ -323,12 +331,16 @@ export class Agent {
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
-    if (endedBefore.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs))
+    if (
+      endedBefore.length === 0 &&
+      !this.#areFilesDue() &&
+      isSamePassInputs(this.#settled, passInputs)
+    )
       return null;
     this.#settled = null;
     this.#hasNews = false;
     this.#firstStarts.cancel();
-    const loaded = byName(listed);
+    const loaded = indexUnitsByName(listed);
     const ended = this.#jobs.shownIn(loaded, endedBefore);
     this.#healing.observe(ended, loaded);
     await this.#jobs.record(ended, checkpoints);
@@ -374,15 +386,15 @@ export class Agent {
     const facts = { isStopping, isHeld: this.#isHeld(), fenced: new Set(fenced.keys()) };
     if (facts.isHeld && fenced.size > 0) {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
-      await clearFencedMarks(systemd, fenced, byName(await systemd.listUnits()));
+      await clearFencedMarks(systemd, fenced, indexUnitsByName(await systemd.listUnits()));
     }
-    const present = await recheckStarts(
+    const present = await refreshUnitsBeforeStart(
       latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files),
       systemd,
     );
-    for (const { keeper } of this.#providers) {
-      if (source.reader === registry) keeper?.setUnits(present, acceptedAt);
-      else keeper?.setOfflineUnits?.(present, source.reader);
+    for (const { controller } of this.#providers) {
+      if (source.reader === registry) controller?.setUnits(present, acceptedAt);
+      else controller?.setOfflineUnits?.(present, source.reader);
     }
     const mustStayUp = this.#healing.rule(present);
     const all = { ...facts, bootId, mustStayUp, acceptedAt, isOnHold };
@@ -438,13 +450,17 @@ export class Agent {
       this.#firstStarts.allow(plan.snapshot);
   }
 
-  async #loadCheckpoints(): Promise<Checkpoints> {
-    const checkpoints = await Checkpoints.load(this.#options.checkpoints, this.#options.log);
+  async #loadCheckpoints(): Promise<CheckpointCache> {
+    const checkpoints = await CheckpointCache.load(this.#options.checkpoints, this.#options.log);
     await this.#ports.resume(checkpoints);
     return checkpoints;
   }
 
-  #events(snapshot: AgentSnapshot, ended: readonly JobEnd[], checkpoints: Checkpoints): PassEvents {
+  #events(
+    snapshot: AgentSnapshot,
+    ended: readonly JobEnd[],
+    checkpoints: CheckpointCache,
+  ): PassEvents {
     return {
       ended: new Set(ended.map((end) => end.unit)),
       checkpoints,

@@ -1,8 +1,8 @@
 import type { TimerState, Timers } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { recordOnly } from './decide/plan-ends.ts';
+import { emptyTask } from './decide/plan-ends.ts';
 import type { UnitInput } from './decide/unit-task.ts';
-import { stampProvider } from './prepare/stamps.ts';
+import { timerStampProvider } from './prepare/stamps.ts';
 import { TimerStates } from './report/timer-states.ts';
 
 const unit = 'job.timer';
@@ -26,8 +26,8 @@ function scene() {
     return states.of(unit);
   };
   const provide = (stamp: number) =>
-    stampProvider(options).needForWritten?.({
-      ...recordOnly(unit, { modRevision: 1 }, ''),
+    timerStampProvider(options).needForWritten?.({
+      ...emptyTask(unit, { modRevision: 1 }, ''),
       stamp,
     })?.({
       hash: '',

@@ -1,9 +1,9 @@
 import type { UnitCheckpoint } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
-import { Applier } from './applier.ts';
-import { Checkpoints } from './checkpoints.ts';
 import type { UnitTask } from '../decide/unit-task.ts';
+import { Applier } from './applier.ts';
+import { CheckpointCache } from './checkpoints.ts';
 
 const checkpoint: UnitCheckpoint = {
   unit: 'a.service',
@@ -60,7 +60,7 @@ async function apply(task: UnitTask, lostWith: Step): Promise<string[]> {
   const applier = new Applier({ systemd, clock, log });
   take('begin');
   await applier.apply([task], {
-    checkpoints: await Checkpoints.load(notes, log),
+    checkpoints: await CheckpointCache.load(notes, log),
     files: new Map(),
     awaited: new Map(),
     marksAtRequest: new Map(),

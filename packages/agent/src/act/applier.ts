@@ -8,12 +8,12 @@ import {
   SystemdUnavailableError,
 } from '@muster/core';
 import type { Clock, Log, Systemd } from '@muster/core';
-import type { SortedTasks } from '../decide/hold-back.ts';
-import { checkpointBefore } from '../decide/plan.ts';
-import { problemOf } from '../decide/states.ts';
-import type { Problem } from '../decide/states.ts';
+import type { TasksByReadiness } from '../decide/hold-back.ts';
+import { checkpointBeforeJob } from '../decide/plan.ts';
+import { problemFromError } from '../decide/states.ts';
+import type { AssignmentProblem } from '../decide/states.ts';
 import type { JobType, UnitTask } from '../decide/unit-task.ts';
-import type { Checkpoints } from './checkpoints.ts';
+import type { CheckpointCache } from './checkpoints.ts';
 import type { AgentObserver } from './observer.ts';
 
 export interface ApplierOptions {
@@ -33,8 +33,8 @@ export interface AwaitedJob {
 }
 
 /** The agent's mutable state, which the applier updates while it carries out tasks. */
-export interface AgentState {
-  readonly checkpoints: Checkpoints;
+export interface ApplierState {
+  readonly checkpoints: CheckpointCache;
   /** The hash of each unit file that muster has on disk, by unit name. */
   readonly files: Map<string, string>;
   /** Returns whether the assignments behind the tasks are still valid. */
@@ -50,7 +50,7 @@ export interface AgentState {
   readonly marksAtRequest: Map<string, number | null>;
 }
 
-export interface Outcome {
+export interface ApplyResult {
   /** The number of tasks that were done without a job. No event will report their effect. */
   readonly doneWithoutJob: number;
   readonly failed: number;
@@ -80,13 +80,13 @@ class RefusedHere extends MusterError {
  * then it requests all jobs.
  *
  * If a step of a task fails, the rest of that task waits for the next attempt. Other units are not
- * affected. A stop is requested even if other steps have failed, because the unit to stop may be the
- * one that has filled the disk.
+ * affected. A stop is requested even if other steps have failed, because the unit to stop may be
+ * the one that has filled the disk.
  */
 export class Applier {
   readonly #options: ApplierOptions;
   readonly #delays = new Map<string, Delay>();
-  readonly #problems = new Map<string, Problem>();
+  readonly #problems = new Map<string, AssignmentProblem>();
   /** The units that systemd could not stop. Their problem is cleared once they are down. */
   readonly #unstopped = new Set<string>();
 
@@ -95,7 +95,7 @@ export class Applier {
   }
 
   /** Returns the units for which an assignment could not be carried out, and why. */
-  get problems(): ReadonlyMap<string, Problem> {
+  get problems(): ReadonlyMap<string, AssignmentProblem> {
     return this.#problems;
   }
 
@@ -146,7 +146,7 @@ export class Applier {
    * Records the errors of blocked tasks, and clears a waiting unit's problem if it belongs to an
    * earlier assignment. Returns whether there is something new to publish.
    */
-  postpone({ waiting, failed }: SortedTasks): boolean {
+  postpone({ waiting, failed }: TasksByReadiness): boolean {
     const outdated = waiting.filter(
       ({ unit, revision }) => (this.#problems.get(unit)?.revision ?? revision) !== revision,
     );
@@ -158,7 +158,7 @@ export class Applier {
     return outdated.length + failed.length > 0;
   }
 
-  async apply(tasks: readonly UnitTask[], state: AgentState): Promise<Outcome> {
+  async apply(tasks: readonly UnitTask[], state: ApplierState): Promise<ApplyResult> {
     const failed = new Set<string>();
     const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
       try {
@@ -207,7 +207,7 @@ export class Applier {
     return { doneWithoutJob, failed: failed.size, healed };
   }
 
-  async #write(task: UnitTask, state: AgentState): Promise<void> {
+  async #write(task: UnitTask, state: ApplierState): Promise<void> {
     if (task.write === null) return;
     const { text } = task;
     if (text === undefined) throw new RefusedHere(`its unit file ${task.write} is missing in etcd`);
@@ -229,13 +229,13 @@ export class Applier {
     await systemd.setRunMark(unit, mark);
   }
 
-  async #remove(task: UnitTask, state: AgentState): Promise<void> {
+  async #remove(task: UnitTask, state: ApplierState): Promise<void> {
     if (!task.remove) return;
     await this.#options.systemd.resetFailed(task.unit);
     await this.#forget(task.unit, state);
   }
 
-  async #forget(unit: string, state: AgentState): Promise<void> {
+  async #forget(unit: string, state: ApplierState): Promise<void> {
     await this.#options.systemd.removeFile(unit);
     state.files.delete(unit);
     await state.checkpoints.remove(unit);
@@ -249,7 +249,7 @@ export class Applier {
    */
   async #reload(
     tasks: readonly UnitTask[],
-    state: AgentState,
+    state: ApplierState,
     failed: ReadonlySet<string>,
     attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>,
   ): Promise<void> {
@@ -286,7 +286,7 @@ export class Applier {
 
   async #job(
     task: UnitTask,
-    state: AgentState,
+    state: ApplierState,
     fenced: ReadonlyMap<string, number>,
     runBefore?: string,
   ): Promise<void> {
@@ -294,7 +294,7 @@ export class Applier {
     const { checkpoints } = state;
     if (task.job !== null) {
       if (!task.isHealing) checkpoints.noteOrder(task.unit, task.job);
-      const before = checkpointBefore(checkpoints.get(task.unit), task, runBefore);
+      const before = checkpointBeforeJob(checkpoints.get(task.unit), task, runBefore);
       if (before !== null)
         await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));
       state.awaited.set(task.unit, {
@@ -365,7 +365,7 @@ export class Applier {
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
     // An outage of systemd or etcd is not published as a problem of the unit.
-    if (!isOutage) this.#problems.set(task.unit, problemOf(error, task.revision));
+    if (!isOutage) this.#problems.set(task.unit, problemFromError(error, task.revision));
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },
       'cannot carry out a task for a unit now',
@@ -377,7 +377,7 @@ export class Applier {
  * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
  * have the unit by now.
  */
-function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: AgentState): void {
+function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: ApplierState): void {
   if (isHealing || hasBegun === true || isHeld()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }

@@ -6,18 +6,18 @@ import type { PortSpan } from '@muster/core/confinement';
 import { autoPort, autoPorts } from '@muster/core/routes';
 import type { PortStore } from '@muster/core/routes';
 import {
-  choosePort,
+  chooseAutoPort,
   chooseProjectPort,
-  isAmong,
-  namedInRange,
+  fixedPortsInAutoRange,
+  isPortInRanges,
   portsToRemember,
-  projectPorts,
+  projectPortRanges,
 } from '../decide/choose-port.ts';
-import { holdBack } from '../decide/hold-back.ts';
-import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
+import { holdBackBlockedTasks } from '../decide/hold-back.ts';
+import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
 import { isUp } from '../decide/is-up.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Checkpoints } from './checkpoints.ts';
+import type { CheckpointCache } from './checkpoints.ts';
 
 export interface AutoPortOptions {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
@@ -29,7 +29,7 @@ export interface AutoPortOptions {
 
 interface Pass {
   readonly inputs: readonly UnitInput[];
-  readonly checkpoints: Checkpoints;
+  readonly checkpoints: CheckpointCache;
   readonly texts: UnitFileReader;
   /** Provides the text of the unit file that a service is running with. */
   readonly health: { textOf(input: UnitInput): string | null };
@@ -45,7 +45,7 @@ const repeatMs = 5_000;
  *
  * systemd gets a port first, so after a crash the checkpoints follow systemd.
  */
-export class AutoPorts {
+export class AutoPortAllocator {
   readonly #options: AutoPortOptions;
   readonly #onChange: () => void;
   readonly #given = new Map<string, number>();
@@ -66,7 +66,7 @@ export class AutoPorts {
   }
 
   /** Takes over the ports of an earlier musterd. Call it before the checkpoints are used. */
-  async resume(checkpoints: Checkpoints): Promise<void> {
+  async resume(checkpoints: CheckpointCache): Promise<void> {
     const noted = checkpoints.all().flatMap(({ unit, port }) => (port ? { unit, port } : []));
     for (const { unit, port } of noted) this.#given.set(unit, port);
     for (const [unit, port] of await this.#options.systemd.ports.given()) {
@@ -93,7 +93,7 @@ export class AutoPorts {
    * Blocks units whose fixed port is the automatic port of a running unit, which would receive
    * their health checks and requests. Call it before any drain begins for these tasks.
    */
-  async holdBackClashes(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
+  async holdBackClashes(sorted: TasksByReadiness, pass: Pass): Promise<TasksByReadiness> {
     if (this.#given.size === 0) return sorted;
     const tasks = sorted.ready.filter(({ text, job }) => text !== undefined && job !== 'stop');
     if (tasks.length === 0) return sorted;
@@ -104,7 +104,7 @@ export class AutoPorts {
     const files = await pass.texts.unitFiles(hashes).catch(() => new Map<string, string>());
     const holders = new Map([...this.#given].map(([unit, port]) => [port, unit]));
     const clashes = tasks.flatMap((task) =>
-      namedInRange(task.unit, files.get(hashOf(task)) ?? task.text).flatMap((port) => {
+      fixedPortsInAutoRange(task.unit, files.get(hashOf(task)) ?? task.text).flatMap((port) => {
         const holder = holders.get(port) ?? task.unit;
         return holder === task.unit ? [] : { unit: task.unit, port, holder };
       }),
@@ -114,15 +114,15 @@ export class AutoPorts {
     await this.#give([], pass).catch((err: unknown) => {
       this.#options.log.debug({ err }, 'cannot change the ports of units now');
     });
-    const obstacles = new Map<string, Obstacle>();
+    const blockers = new Map<string, TaskBlocker>();
     for (const { unit, port, holder } of clashes) {
       if (this.#given.get(holder) !== port) continue;
       const error = new Error(
         `${holder} has port ${port} through Ports=auto: stop and start ${holder}, which gives it another`,
       );
-      obstacles.set(unit, { error, isNew: true });
+      blockers.set(unit, { error, isNew: true });
     }
-    const { ready, waiting, failed } = holdBack(sorted.ready, obstacles, inputs, files);
+    const { ready, waiting, failed } = holdBackBlockedTasks(sorted.ready, blockers, inputs, files);
     return {
       ready,
       waiting: [...sorted.waiting, ...waiting],
@@ -131,7 +131,7 @@ export class AutoPorts {
   }
 
   /** Gives ports to the units of the ready tasks. A task fails if its unit is left without one. */
-  async sort(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
+  async sort(sorted: TasksByReadiness, pass: Pass): Promise<TasksByReadiness> {
     const needing = sorted.ready.filter((task) => this.#needsPort(task));
     if (needing.length === 0 && this.#given.size === 0) return sorted;
     let cause: unknown;
@@ -146,7 +146,7 @@ export class AutoPorts {
     const lacking = needing.filter((task) => task.job !== 'stop' && !this.#hasUsable(task));
     if (lacking.length === 0) return sorted;
     const errorOf = ({ text = '' }: UnitTask): Error =>
-      cause instanceof Error ? cause : noFreePort(projectPorts(text));
+      cause instanceof Error ? cause : noFreePort(projectPortRanges(text));
     return {
       ready: sorted.ready.filter((task) => !lacking.includes(task)),
       waiting: sorted.waiting,
@@ -156,8 +156,8 @@ export class AutoPorts {
 
   #hasUsable({ unit, text }: UnitTask): boolean {
     const port = this.#given.get(unit);
-    const spans = projectPorts(text ?? '');
-    return port !== undefined && (spans === null || isAmong(spans, port));
+    const spans = projectPortRanges(text ?? '');
+    return port !== undefined && (spans === null || isPortInRanges(spans, port));
   }
 
   /** A healing task has no text, so it needs a port if its unit already has one. */
@@ -193,10 +193,10 @@ export class AutoPorts {
     const busy = new Set([...listening, ...fixedPorts(pass, texts)]);
     const remembered = portsToRemember(await this.#load(), this.#given);
     for (const unit of choosing) {
-      const spans = projectPorts(texts.get(unit) ?? '');
+      const spans = projectPortRanges(texts.get(unit) ?? '');
       const port =
         spans === null
-          ? choosePort(unit, remembered, busy)
+          ? chooseAutoPort(unit, remembered, busy)
           : chooseProjectPort(unit, remembered, new Set([...busy, ...this.#given.values()]), spans);
       // A project that has used up its ports must not keep other units from getting theirs.
       if (port === null) continue;
@@ -313,6 +313,6 @@ async function assignedTexts({ inputs, texts }: Pass): Promise<Map<string, strin
 /** Returns the ports that the files of this machine's units name, whether these run or not. */
 function fixedPorts({ inputs }: Pass, texts: ReadonlyMap<string, string>): number[] {
   return inputs.flatMap(({ unit, kept }) =>
-    [texts.get(unit), kept?.excerpt].flatMap((text) => namedInRange(unit, text)),
+    [texts.get(unit), kept?.excerpt].flatMap((text) => fixedPortsInAutoRange(unit, text)),
   );
 }

@@ -17,7 +17,7 @@ const noNote: RunNote = {};
  * If /run is full, the copy in memory still counts and is written later. A full /run must not keep
  * the agent from stopping a unit, because that may free the space.
  */
-export class Checkpoints {
+export class CheckpointCache {
   readonly #store: CheckpointStore;
   readonly #log: Pick<Log, 'warn'>;
   readonly #checkpoints = new Map<string, UnitCheckpoint>();
@@ -44,8 +44,8 @@ export class Checkpoints {
   }
 
   /** @throws when the checkpoints cannot be read: the agent must not act as if there were none */
-  static async load(store: CheckpointStore, log: Pick<Log, 'warn'>): Promise<Checkpoints> {
-    return new Checkpoints(store, log, await store.load());
+  static async load(store: CheckpointStore, log: Pick<Log, 'warn'>): Promise<CheckpointCache> {
+    return new CheckpointCache(store, log, await store.load());
   }
 
   /** Call this with the snapshot that the next checkpoints will be based on. */

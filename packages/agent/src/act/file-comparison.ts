@@ -6,7 +6,7 @@ import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
  * Finds out which changed unit files need no restart. Both versions are read from etcd by their
  * hashes, because the file on disk may have been replaced already by a musterd that died.
  */
-export class FileComparison {
+export class UnitFileComparer {
   readonly #log: Pick<Log, 'warn'>;
   /** The `runtimeHash` of each compared file, by its hash. Null if etcd has no valid text. */
   readonly #known = new Map<string, string | null>();

@@ -2,8 +2,8 @@ import { groupBy, MusterError, networkNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
 import { copiesByRoute, routeKey, tableOf } from '@muster/core/routes';
 import type { Route, RouteCopy } from '@muster/core/routes';
-import { unknownStanding } from '../decide/leave.ts';
-import type { Standing } from '../decide/leave.ts';
+import { unknownVisibility } from '../decide/drain.ts';
+import type { NameVisibility } from '../decide/drain.ts';
 
 type Records = ReadonlyMap<string, Address>;
 
@@ -79,9 +79,9 @@ export class OwnAddresses {
   }
 
   /** Returns whether names still resolve to the unit. The records may be stale: see `isAsNewAs`. */
-  standing(unit: string): Omit<Standing, 'isServing'> {
+  visibility(unit: string): Omit<NameVisibility, 'isServing'> {
     const records = this.#records();
-    if (records === null) return unknownStanding;
+    if (records === null) return unknownVisibility;
     const up = records.size === 0 ? [] : (this.#up(records).get(sharedName(unit)) ?? []);
     const isOtherUp = up.some((other) => other.unit !== unit || other.machine !== this.#machine);
     return { outSince: isOtherUp ? this.#note(unit) : null, isOtherUp };

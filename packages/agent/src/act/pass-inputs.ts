@@ -1,7 +1,7 @@
 import type { AgentSnapshot, Assignment, LoadedUnit, RunMark, Systemd } from '@muster/core';
-import type { Checkpoints } from './checkpoints.ts';
-import { compareWithRestored } from '../decide/kept.ts';
+import { markKeptOrAdopted } from '../decide/kept.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
+import type { CheckpointCache } from './checkpoints.ts';
 
 /** The inputs of a pass. If they are all the same as in the last pass, there is nothing to do. */
 export interface PassInputs {
@@ -11,7 +11,7 @@ export interface PassInputs {
   readonly isHeld: boolean;
 }
 
-export function isSame(a: PassInputs | null, b: PassInputs): boolean {
+export function isSamePassInputs(a: PassInputs | null, b: PassInputs): boolean {
   return (
     a?.snapshot === b.snapshot &&
     a.listed === b.listed &&
@@ -20,14 +20,14 @@ export function isSame(a: PassInputs | null, b: PassInputs): boolean {
   );
 }
 
-export function byName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
+export function indexUnitsByName(units: readonly LoadedUnit[]): Map<string, LoadedUnit> {
   const named = new Map<string, LoadedUnit>();
   for (const unit of units) named.set(unit.name, unit);
   return named;
 }
 
 /** Builds each unit's `UnitInput`. An unchanged input is the same object as in the last call. */
-export class UnitInputs {
+export class UnitInputCollector {
   #marks: ReadonlyMap<string, RunMark | null> = new Map();
   #previous = new Map<string, UnitInput>();
   /** Whether the last `read` found a unit that was added, removed or assigned anew. */
@@ -48,7 +48,7 @@ export class UnitInputs {
   /** Reads the marks of jobs with `Once=yes` for `read`. Call it after the units were listed. */
   async readMarks(
     { assignments, keepsUnits }: AgentSnapshot,
-    checkpoints: Pick<Checkpoints, 'all'>,
+    checkpoints: Pick<CheckpointCache, 'all'>,
     systemd: Pick<Systemd, 'runMark'>,
   ): Promise<void> {
     const marks = new Map<string, RunMark | null>();
@@ -64,7 +64,7 @@ export class UnitInputs {
   read(
     snapshot: AgentSnapshot,
     listed: ReadonlyMap<string, LoadedUnit>,
-    checkpoints: Pick<Checkpoints, 'get' | 'units'>,
+    checkpoints: Pick<CheckpointCache, 'get' | 'units'>,
     files: ReadonlyMap<string, string>,
   ): UnitInput[] {
     const inputs = new Map<string, UnitInput>();
@@ -90,7 +90,7 @@ export class UnitInputs {
     this.#previous = inputs;
     const sorted = [...inputs.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1));
     if (snapshot.keepsUnits !== true) return sorted;
-    return sorted.map((input) => compareWithRestored(input, snapshot, this.#excerptOf));
+    return sorted.map((input) => markKeptOrAdopted(input, snapshot, this.#excerptOf));
   }
 }
 

@@ -1,8 +1,8 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { byName, UnitInputs } from './pass-inputs.ts';
-import { TaskPlanner } from './task-planner.ts';
 import { planUnit } from '../decide/plan.ts';
+import { indexUnitsByName, UnitInputCollector } from './pass-inputs.ts';
+import { TaskPlanner } from './task-planner.ts';
 
 const unit = 'a.service';
 const common = { unit, hash: 'h1', desiredState: 'launched', restarts: 0, incarnation: 5 } as const;
@@ -41,7 +41,7 @@ test('skipping unchanged units never changes the tasks', () => {
   let skipped = 0;
   const plan = jest.fn(planUnit);
   const property = fc.property(fc.array(pass, { minLength: 30 }), (passes) => {
-    const inputs = new UnitInputs();
+    const inputs = new UnitInputCollector();
     const planner = new TaskPlanner({ isDelayed: () => false }, { compare: (input) => input });
     for (const { assignment, checkpoint, fileHash, activeState, heals, ...rest } of passes) {
       const facts = { ...rest, bootId: 'b', mustStayUp: () => heals };
@@ -50,7 +50,7 @@ test('skipping unchanged units never changes the tasks', () => {
       const checkpoints = { get: () => checkpoint, units: () => [unit] };
       const read = inputs.read(
         snapshot,
-        byName([loaded]),
+        indexUnitsByName([loaded]),
         checkpoints,
         new Map([[unit, fileHash]]),
       );

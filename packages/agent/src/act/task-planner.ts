@@ -1,19 +1,19 @@
-import type { Applier } from './applier.ts';
-import type { FileComparison } from './file-comparison.ts';
 import type { planUnit } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { Applier } from './applier.ts';
+import type { UnitFileComparer } from './file-comparison.ts';
 
 /**
- * Finds the tasks of a pass. An active unit that needed no task is not planned again until its input
- * changes. Units that are down are always planned, because they depend on other units.
+ * Finds the tasks of a pass. An active unit that needed no task is not planned again until its
+ * input changes. Units that are down are always planned, because they depend on other units.
  */
 export class TaskPlanner {
   readonly #applier: Pick<Applier, 'isDelayed'>;
-  readonly #comparison: Pick<FileComparison, 'compare'>;
+  readonly #comparison: Pick<UnitFileComparer, 'compare'>;
   /** The inputs of active units that needed no task, each with the planner that decided so. */
   readonly #steady = new WeakMap<UnitInput, typeof planUnit>();
 
-  constructor(applier: Pick<Applier, 'isDelayed'>, comparison: Pick<FileComparison, 'compare'>) {
+  constructor(applier: Pick<Applier, 'isDelayed'>, comparison: Pick<UnitFileComparer, 'compare'>) {
     this.#applier = applier;
     this.#comparison = comparison;
   }

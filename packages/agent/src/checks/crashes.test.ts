@@ -1,6 +1,6 @@
 import type { RunNote, RunTimes } from '@muster/core';
-import { crashesIn } from './crashes.ts';
-import type { Look } from './crashes.ts';
+import { detectCrashes } from './crashes.ts';
+import type { ServiceObservation } from './crashes.ts';
 
 const unit = { name: 'a.service', loadState: 'loaded', job: null };
 const running = { ...unit, activeState: 'active', subState: 'running' };
@@ -9,10 +9,10 @@ const badRun = { invocationId: 'b', result: 'timeout', exit: null };
 const seen: RunNote = { active: { invocationId: 'a', since: 1_000 } };
 
 /** Looks at 20 s. An earlier run was active from 1 s to 4 s, and the last one began at 5 s. */
-function crashes(note: RunNote, look: Partial<Look>, times: Partial<RunTimes> = {}) {
+function crashes(note: RunNote, look: Partial<ServiceObservation>, times: Partial<RunTimes> = {}) {
   const all = { restarts: 0, mainStartedAt: 5_000, activeAt: 1_000, activeUntil: 4_000, ...times };
   const usual = { loaded: failed, run: badRun, failedStart: null, requestedAt: null, now: 20_000 };
-  return crashesIn(note, { ...usual, ...look }, { times: all, mayEndQuietly: false });
+  return detectCrashes(note, { ...usual, ...look }, { times: all, mayEndQuietly: false });
 }
 
 test('a failed start was never up, although systemd has the times of an earlier run', () => {

@@ -2,7 +2,7 @@ import { activityOf, isActive } from '@muster/core';
 import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
 
 /** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
-export interface Look {
+export interface ServiceObservation {
   readonly loaded: LoadedUnit | null;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
   readonly run: UnitRun | null;
@@ -14,13 +14,19 @@ export interface Look {
 }
 
 /** Returns whether the run that was seen active has ended or is ending. */
-export function isGone({ active }: RunNote, { loaded, run }: Look): boolean {
+export function hasActiveRunEnded(
+  { active }: RunNote,
+  { loaded, run }: ServiceObservation,
+): boolean {
   if (active === undefined) return false;
   return !isActive(loaded) || (run?.invocationId ?? active.invocationId) !== active.invocationId;
 }
 
 /** Returns the ended run that systemd still shows, or null if its end is already recorded. */
-export function shownEnd(note: RunNote, { loaded, run }: Look): UnitRun | null {
+export function findNewlyEndedRun(
+  note: RunNote,
+  { loaded, run }: ServiceObservation,
+): UnitRun | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
   const activity = activityOf(loaded);
   // A service whose main process has ended is stopped without a job.
@@ -36,16 +42,20 @@ export function shownEnd(note: RunNote, { loaded, run }: Look): UnitRun | null {
  * @param times - null if systemd has unloaded the service
  * @param mayEndQuietly - whether the service can become inactive by itself, without a restart
  */
-export function crashesIn(
+export function detectCrashes(
   note: RunNote,
-  look: Look,
+  look: ServiceObservation,
   { times, mayEndQuietly }: { times: RunTimes | null; mayEndQuietly: boolean },
 ): Crash[] {
   const { loaded, failedStart, requestedAt, now } = look;
   const { active } = note;
-  const shown = shownEnd(note, look);
+  const shown = findNewlyEndedRun(note, look);
   const crashes: Crash[] = [];
-  if (active !== undefined && isGone(note, look) && shown?.invocationId !== active.invocationId) {
+  if (
+    active !== undefined &&
+    hasActiveRunEnded(note, look) &&
+    shown?.invocationId !== active.invocationId
+  ) {
     // systemd has forgotten how that run ended. A restart on request sets its counter to 0.
     const wasReplaced = (times?.restarts ?? 0) > 0;
     const isDown = loaded === null || (activityOf(loaded) === 'stopped' && loaded.job === null);
@@ -71,7 +81,7 @@ export function crashesIn(
 function crashOf(
   { invocationId, result, exit }: UnitRun,
   { mainStartedAt, activeAt, activeUntil }: RunTimes,
-  { requestedAt, now }: Pick<Look, 'requestedAt' | 'now'>,
+  { requestedAt, now }: Pick<ServiceObservation, 'requestedAt' | 'now'>,
 ): Crash {
   const how = { invocationId, result: result ?? 'unknown', ...(exit === null ? {} : { exit }) };
   // systemd keeps the times of an earlier run if this one has never become active.
@@ -87,11 +97,11 @@ function span(from: number, to: number): number {
 }
 
 /** Returns whether a later crash came after at least as much run time as an earlier one. */
-export function isAsTelling(later: Crash, earlier: Crash): boolean {
+export function ranAtLeastAsLong(later: Crash, earlier: Crash): boolean {
   return (later.upMs || later.ranMs) >= (earlier.upMs || earlier.ranMs);
 }
 
-/** Returns whether the result or its exit status is missing, as when systemd has begun the next run. */
-export function lacksCause({ result, exit }: Crash): boolean {
+/** Returns whether the result or exit status is missing, as when the next run has begun. */
+export function isCrashCauseUnknown({ result, exit }: Crash): boolean {
   return exit === undefined && ['unknown', 'exit-code', 'signal', 'core-dump'].includes(result);
 }

@@ -1,7 +1,7 @@
 import type { Check, Clock, Probe, ProbeResult } from '@muster/core';
-import { trusted } from './counting.ts';
 import { ProbeLoops } from './probe-loops.ts';
-import type { ProbedRun } from './probe-loops.ts';
+import type { ProbedServiceRun } from './probe-loops.ts';
+import { newPassingTally } from './probe-tally.ts';
 
 const nothing = (): void => undefined;
 const log = { debug: nothing, info: nothing, warn: nothing, error: nothing };
@@ -22,9 +22,9 @@ function setUp() {
   return { time, open, loops: new ProbeLoops({ prober, clock, log }, nothing) };
 }
 
-function runOf(unit: string, probe: Probe): ProbedRun {
+function runOf(unit: string, probe: Probe): ProbedServiceRun {
   const check: Check = { probe, intervalMs: 2_000, timeoutMs: 500, startMs: 0, restartMs: null };
-  return { unit, checked: { check, text: '', key: '' }, count: trusted(0) };
+  return { unit, checked: { check, text: '', key: '' }, count: newPassingTally(0) };
 }
 
 test.each([

@@ -1,9 +1,15 @@
 import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
 import type { AgentObserver } from '../act/observer.ts';
-import { afterFailure, afterPass, afterVoid, nextProbeAt, timeoutOf } from './counting.ts';
-import type { Count } from './counting.ts';
-import { advisoryKey } from './service-files.ts';
-import type { Checked } from './service-files.ts';
+import {
+  nextProbeAt,
+  probeTimeoutMs,
+  tallyAfterFailedProbe,
+  tallyAfterPassedProbe,
+  tallyAfterUnusableProbe,
+} from './probe-tally.ts';
+import type { ProbeTally } from './probe-tally.ts';
+import { advisoryCheckKey } from './service-files.ts';
+import type { ServiceHealthCheck } from './service-files.ts';
 
 export interface ProbeOptions {
   readonly prober: Prober;
@@ -13,10 +19,10 @@ export interface ProbeOptions {
 }
 
 /** The health check of one run of a service. Its probe loop keeps `count` up to date. */
-export interface ProbedRun {
+export interface ProbedServiceRun {
   readonly unit: string;
-  checked: Checked;
-  count: Count;
+  checked: ServiceHealthCheck;
+  count: ProbeTally;
 }
 
 const maxProbes = 64;
@@ -32,9 +38,9 @@ const warnEveryMs = 10 * 60_000;
 export class ProbeLoops {
   readonly #options: ProbeOptions;
   readonly #onChange: () => void;
-  readonly #loops = new Map<string, { run: ProbedRun; stop: AbortController }>();
-  readonly #probes = new Slots(maxProbes);
-  readonly #commands = new Slots(maxCommands);
+  readonly #loops = new Map<string, { run: ProbedServiceRun; stop: AbortController }>();
+  readonly #probes = new ConcurrencyLimiter(maxProbes);
+  readonly #commands = new ConcurrencyLimiter(maxCommands);
   #warnedAt = -Infinity;
   #isClosed = false;
 
@@ -45,7 +51,7 @@ export class ProbeLoops {
   }
 
   /** Probes this run from now on, in place of any other run of its unit. */
-  start(run: ProbedRun): void {
+  start(run: ProbedServiceRun): void {
     if (this.#isClosed || this.#loops.get(run.unit)?.run === run) return;
     this.stop(run.unit);
     const stop = new AbortController();
@@ -63,7 +69,7 @@ export class ProbeLoops {
     for (const unit of this.#loops.keys()) this.stop(unit);
   }
 
-  async #loop(run: ProbedRun, signal: AbortSignal): Promise<void> {
+  async #loop(run: ProbedServiceRun, signal: AbortSignal): Promise<void> {
     const { clock, observer } = this.#options;
     const { type } = run.checked.check.probe;
     let voidSince: number | null = null;
@@ -99,7 +105,10 @@ export class ProbeLoops {
   }
 
   /** Makes one probe. It discards a timeout if musterd stalled, as the response may be unread. */
-  async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
+  async #probe(
+    { unit, checked, count }: ProbedServiceRun,
+    signal: AbortSignal,
+  ): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
     const { check, text, route } = checked;
     let beatAt = clock.monotonic();
@@ -113,7 +122,7 @@ export class ProbeLoops {
     void (async () => {
       while (!over.signal.aborted) await clock.sleep(beatMs, over.signal).then(beat);
     })();
-    const timeoutMs = timeoutOf(count, check, beatAt);
+    const timeoutMs = probeTimeoutMs(count, check, beatAt);
     const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs, route }, signal);
     over.abort('over');
     beat();
@@ -121,10 +130,10 @@ export class ProbeLoops {
     return isSpoilt ? { type: 'void', reason: 'musterd has stalled' } : result;
   }
 
-  #countVoid(run: ProbedRun, reason: string, voidMs: number, now: number): void {
+  #countVoid(run: ProbedServiceRun, reason: string, voidMs: number, now: number): void {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
-    run.count = afterVoid(before, checked.check, voidMs, now);
+    run.count = tallyAfterUnusableProbe(before, checked.check, voidMs, now);
     if (run.count !== before) {
       log.warn({ unit, reason }, 'a unit fails its check, because no probe can be made');
       this.#onChange();
@@ -134,12 +143,12 @@ export class ProbeLoops {
     }
   }
 
-  #count(run: ProbedRun, result: Exclude<ProbeResult, { type: 'void' }>, now: number): void {
+  #count(run: ProbedServiceRun, result: Exclude<ProbeResult, { type: 'void' }>, now: number): void {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
-    if (result.type === 'passed') run.count = afterPass(before, now);
-    else if (checked.key !== advisoryKey || result.fault.code === 'container')
-      run.count = afterFailure(before, checked.check, result.fault, now);
+    if (result.type === 'passed') run.count = tallyAfterPassedProbe(before, now);
+    else if (checked.key !== advisoryCheckKey || result.fault.code === 'container')
+      run.count = tallyAfterFailedProbe(before, checked.check, result.fault, now);
     const { state } = run.count;
     if (state === before.state) return;
     if (result.type === 'failed' && state.status === 'failing') {
@@ -151,7 +160,7 @@ export class ProbeLoops {
 }
 
 /** Limits how many tasks run at once. The others wait in the order of their arrival. */
-class Slots {
+class ConcurrencyLimiter {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 

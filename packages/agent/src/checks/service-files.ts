@@ -4,7 +4,7 @@ import { checkMarkedText, readMark } from '@muster/core/confinement';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** A service's health check, with the text of the unit file that defines it. */
-export interface Checked extends Pick<ProbeRequest, 'route'> {
+export interface ServiceHealthCheck extends Pick<ProbeRequest, 'route'> {
   readonly check: Check;
   readonly text: string;
   /** Changes with everything that can change the result of a probe. */
@@ -12,7 +12,7 @@ export interface Checked extends Pick<ProbeRequest, 'route'> {
 }
 
 /** The `key` of a container that has `HealthCmd=` and no `Check=`. */
-export const advisoryKey = 'advisory';
+export const advisoryCheckKey = 'advisory';
 
 const healthCommand: Check = {
   probe: { type: 'container' },
@@ -26,11 +26,11 @@ export interface ServiceFile {
   readonly hash: string;
   /** Null if etcd no longer has the file. */
   readonly text: string | null;
-  readonly checked: Checked | null;
+  readonly checked: ServiceHealthCheck | null;
 }
 
 /** Caches the unit file that each service of this machine runs with, and its health check. */
-export class ServiceFiles {
+export class ServiceFileCache {
   readonly #log: Pick<Log, 'debug'>;
   readonly #files = new Map<string, ServiceFile>();
 
@@ -77,7 +77,7 @@ function hashOf({ checkpoint, assignment }: UnitInput): string {
   return begun ?? (checkpoint?.hash || (assignment?.hash ?? ''));
 }
 
-function checkIn(unit: string, text: string): Checked | null {
+function checkIn(unit: string, text: string): ServiceHealthCheck | null {
   // Never run the check command of an invalid confined unit, even if a unit of its name is active.
   if (readMark(text) !== null && checkMarkedText(unit, text).length > 0) return null;
   if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
@@ -89,5 +89,5 @@ function checkIn(unit: string, text: string): Checked | null {
   if (file === null || quadletTypeIn(file) !== 'container') return null;
   const command = lastOption(file, 'Container', 'HealthCmd') ?? '';
   if (command === '' || command === 'none' || factsOf(unit, text).isOneshot) return null;
-  return { check: healthCommand, text, key: advisoryKey };
+  return { check: healthCommand, text, key: advisoryCheckKey };
 }

@@ -1,31 +1,43 @@
 import { factsOf, isActive } from '@muster/core';
 import type { CheckTally, Crash, RunNote, Systemd, UnitRun } from '@muster/core';
-import type { Checkpoints } from '../act/checkpoints.ts';
-import type { HealthFields, Problem } from '../decide/states.ts';
-import { readContent } from '../decide/unit-options.ts';
+import type { CheckpointCache } from '../act/checkpoints.ts';
+import type { AssignmentProblem, HealthFields } from '../decide/states.ts';
+import { readHealingOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { FileOptions } from '../prepare/placed-unit.ts';
-import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
-import type { Count } from './counting.ts';
-import { crashesIn, isAsTelling, isGone, lacksCause, shownEnd } from './crashes.ts';
-import type { Look } from './crashes.ts';
-import { MountedFiles } from './mounted-files.ts';
+import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
+import {
+  detectCrashes,
+  findNewlyEndedRun,
+  hasActiveRunEnded,
+  isCrashCauseUnknown,
+  ranAtLeastAsLong,
+} from './crashes.ts';
+import type { ServiceObservation } from './crashes.ts';
+import { LostMountDetector } from './lost-mounts.ts';
 import { ProbeLoops } from './probe-loops.ts';
-import type { ProbedRun, ProbeOptions } from './probe-loops.ts';
-import { advisoryKey, ServiceFiles } from './service-files.ts';
-import type { Checked, ServiceFile } from './service-files.ts';
+import type { ProbedServiceRun, ProbeOptions } from './probe-loops.ts';
+import {
+  advisoryCheckState,
+  markTallyOutdated,
+  newPassingTally,
+  newPendingTally,
+  resumeProbeTally,
+} from './probe-tally.ts';
+import type { ProbeTally } from './probe-tally.ts';
+import { advisoryCheckKey, ServiceFileCache } from './service-files.ts';
+import type { ServiceFile, ServiceHealthCheck } from './service-files.ts';
 
-export interface HealthOptions extends ProbeOptions, FileOptions {
+export interface HealthOptions extends ProbeOptions, UnitFilesOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
-/** What `UnitHealth` needs from a pass, besides the units' inputs. */
+/** What `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
 export interface HealthEvents {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
   readonly awaited: Pick<ReadonlySet<string>, 'has'>;
-  readonly checkpoints: Pick<Checkpoints, 'noteOf' | 'note'>;
+  readonly checkpoints: Pick<CheckpointCache, 'noteOf' | 'note'>;
   /** Null if unit files cannot be read now. */
   readonly texts: UnitFileReader | null;
 }
@@ -37,22 +49,22 @@ const crashStaysMs = 60_000;
  * Monitors this machine's services: it runs their health checks and detects crashes. Its findings
  * are stored in the `RunNote` of each checkpoint, where the next musterd finds them.
  */
-export class UnitHealth {
+export class UnitHealthMonitor {
   readonly #options: HealthOptions;
-  readonly #files: ServiceFiles;
+  readonly #files: ServiceFileCache;
   readonly #loops: ProbeLoops;
-  readonly #mounted: MountedFiles;
-  readonly #probed = new Map<string, ProbedRun & { readonly invocationId: string }>();
+  readonly #mounted: LostMountDetector;
+  readonly #probed = new Map<string, ProbedServiceRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
   readonly #askedAgain = new WeakSet<Crash>();
   readonly #publishedAt = new WeakMap<Crash, number>();
 
-  /** @param onChange - called when a probe has changed the state of a check, or files have changed */
+  /** @param onChange - called when the state of a check or the mounted files have changed */
   constructor(options: HealthOptions, onChange: () => void) {
     this.#options = options;
-    this.#files = new ServiceFiles(options.log);
+    this.#files = new ServiceFileCache(options.log);
     this.#loops = new ProbeLoops(options, onChange);
-    this.#mounted = new MountedFiles(options, onChange);
+    this.#mounted = new LostMountDetector(options, onChange);
   }
 
   /** Reads the unit files of the services. Call this before `observe`. */
@@ -103,7 +115,10 @@ export class UnitHealth {
   }
 
   /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
-  async lostFiles(input: UnitInput, { checkpoints }: HealthEvents): Promise<Problem | null> {
+  async lostFiles(
+    input: UnitInput,
+    { checkpoints }: HealthEvents,
+  ): Promise<AssignmentProblem | null> {
     return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
   }
 
@@ -112,7 +127,11 @@ export class UnitHealth {
    * @param run - null if systemd was not asked, because the unit has not changed
    * @throws if systemd does not respond; nothing is recorded then
    */
-  async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<HealthFields> {
+  async observe(
+    input: UnitInput,
+    run: UnitRun | null,
+    events: HealthEvents,
+  ): Promise<HealthFields> {
     const { unit, checkpoint, loaded } = input;
     const file = this.#files.get(input);
     const before = events.checkpoints.noteOf(unit);
@@ -141,28 +160,28 @@ export class UnitHealth {
     else this.#loops.start(probed);
     if (note !== before) await events.checkpoints.note(unit, note);
     const { check: noted, crash } = note;
-    const check = noted?.key === advisoryKey ? advisory(noted.state) : noted?.state;
+    const check = noted?.key === advisoryCheckKey ? advisoryCheckState(noted.state) : noted?.state;
     return {
       ...(check === undefined ? {} : { check }),
       ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
     };
   }
 
-  async #noteEnds(input: UnitInput, note: RunNote, look: Look): Promise<RunNote> {
-    const shown = shownEnd(note, look);
-    const hasGone = isGone(note, look);
+  async #noteEnds(input: UnitInput, note: RunNote, look: ServiceObservation): Promise<RunNote> {
+    const shown = findNewlyEndedRun(note, look);
+    const hasGone = hasActiveRunEnded(note, look);
     if (shown === null && !hasGone && look.failedStart === null) return note;
     let { crash } = note;
     for (const later of await this.#findCrashes(input, note, look)) {
       const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
-      if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
+      if (crash === undefined || ranAtLeastAsLong(later, crash) || publishedMs >= crashStaysMs)
         crash = later;
       // An earlier crash without a cause is looked up once more, because the journal may have
       // lagged.
       const mayAsk =
         crash === later || (crash.invocationId !== null && !this.#askedAgain.has(crash));
       if (crash !== later) this.#askedAgain.add(crash);
-      if (mayAsk && lacksCause(crash)) crash = await this.#explained(input.unit, crash);
+      if (mayAsk && isCrashCauseUnknown(crash)) crash = await this.#explained(input.unit, crash);
     }
     const ended = shown?.invocationId ?? (hasGone ? note.active?.invocationId : note.ended);
     return { ...note, active: hasGone ? undefined : note.active, ended, crash };
@@ -176,7 +195,7 @@ export class UnitHealth {
     return { ...crash, invocationId, result, ...(exit === null ? {} : { exit }) };
   }
 
-  async #findCrashes(input: UnitInput, note: RunNote, look: Look): Promise<Crash[]> {
+  async #findCrashes(input: UnitInput, note: RunNote, look: ServiceObservation): Promise<Crash[]> {
     const { systemd } = this.#options;
     const { unit, checkpoint, loaded } = input;
     const text = this.textOf(input);
@@ -184,8 +203,8 @@ export class UnitHealth {
     if (!isLaunched || input.assignment?.isLeaving === true) return [];
     if (text === null || factsOf(unit, text).isOneshot) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
-    const mayEndQuietly = !readContent(text).restartsAlways;
-    const crashes = crashesIn(note, look, { times, mayEndQuietly });
+    const mayEndQuietly = !readHealingOptions(text).restartsAlways;
+    const crashes = detectCrashes(note, look, { times, mayEndQuietly });
     if (crashes.length === 0) return [];
     const wasStopped = (await systemd.fenced()).has(unit) || (await systemd.isStopping());
     return wasStopped ? [] : crashes;
@@ -222,13 +241,14 @@ export class UnitHealth {
 
 /** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
 function firstCount(
-  { key }: Checked,
+  { key }: ServiceHealthCheck,
   noted: (CheckTally & { key: string }) | null,
   wasSeen: boolean,
   now: number,
-): Count {
-  if (noted?.key === key) return resumed(noted);
-  if (key === advisoryKey) return trusted(now);
-  if (noted !== null && noted.key !== advisoryKey) return outdated(resumed(noted));
-  return wasSeen ? outdated(trusted(now)) : begun(now);
+): ProbeTally {
+  if (noted?.key === key) return resumeProbeTally(noted);
+  if (key === advisoryCheckKey) return newPassingTally(now);
+  if (noted !== null && noted.key !== advisoryCheckKey)
+    return markTallyOutdated(resumeProbeTally(noted));
+  return wasSeen ? markTallyOutdated(newPassingTally(now)) : newPendingTally(now);
 }

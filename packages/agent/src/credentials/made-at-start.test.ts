@@ -1,4 +1,4 @@
-import { madeAtStart } from './made-at-start.ts';
+import { credentialsCreatedAtStart } from './made-at-start.ts';
 
 test.each([
   ['ExecStartPre=fetch FILE\nExecStart=app FILE', true],
@@ -18,5 +18,5 @@ test.each([
   ['EnvironmentFile=FILE\n[Unit]\nWants=network-online.target', false],
 ])('the start of %j may create the file: %s', (lines, expected) => {
   const text = `[Service]\n${lines.replaceAll('FILE', '/run/credstore/db')}\n`;
-  expect(madeAtStart('a.service', text).has('db')).toBe(expected);
+  expect(credentialsCreatedAtStart('a.service', text).has('db')).toBe(expected);
 });

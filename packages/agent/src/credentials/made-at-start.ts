@@ -17,7 +17,7 @@ const secretHelper = /^(?!network(?:-online)?\.target$).*\.(?:service|mount|cont
  * A dependency might create anything. That is assumed only for credentials without which systemd or
  * podman refuses the start, so that a wrong guess cannot run a program without its secret.
  */
-export function madeAtStart(unit: string, text: string): ReadonlySet<string> {
+export function credentialsCreatedAtStart(unit: string, text: string): ReadonlySet<string> {
   const file = parseUnitFile(text);
   const named = (options: UnitFile['options']): ReturnType<typeof namedCredentials> =>
     namedCredentials({ options }, unit);

@@ -8,26 +8,26 @@ import { autoPorts } from '@muster/core/routes';
 const maxFormer = 1_000;
 
 /** Returns the TCP ports that a unit file names, and that `Ports=auto` could choose. Pure. */
-export function namedInRange(unit: string, text = ''): number[] {
+export function fixedPortsInAutoRange(unit: string, text = ''): number[] {
   if (!/^(?:Ports=(?!auto$)|PublishPort=|Listen)/m.test(text)) return [];
   const isConfined = readMark(text) !== null;
   return (factsOf(unit, text).requirements.resources?.ports ?? [])
     .flatMap(({ protocol, port }) => (protocol === 'tcp' ? port : []))
-    .filter((port) => isConfined || isAmong([autoPorts], port));
+    .filter((port) => isConfined || isPortInRanges([autoPorts], port));
 }
 
 /** Returns the ports allowed for a confined unit's project, or null if the unit is not confined. */
-export function projectPorts(text: string): readonly PortSpan[] | null {
+export function projectPortRanges(text: string): readonly PortSpan[] | null {
   const mark = readMark(text);
   return mark && sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] }).ports;
 }
 
-export function isAmong(spans: readonly PortSpan[], port: number): boolean {
+export function isPortInRanges(spans: readonly PortSpan[], port: number): boolean {
   return spans.some(({ first, last }) => port >= first && port <= last);
 }
 
 /**
- * Like `choosePort`, but within a project's ports. It searches from the highest, because people
+ * Like `chooseAutoPort`, but within a project's ports. It searches from the highest, because people
  * name the low ones. If all were used before, it reuses that of the unit that left first.
  * @param busy - includes the ports that other units have now
  */
@@ -37,7 +37,7 @@ export function chooseProjectPort(
   busy: ReadonlySet<number>,
   spans: readonly PortSpan[],
 ): number | null {
-  const isFree = (port: number): boolean => isAmong(spans, port) && !busy.has(port);
+  const isFree = (port: number): boolean => isPortInRanges(spans, port) && !busy.has(port);
   const own = remembered.get(unit) ?? 0;
   if (isFree(own)) return own;
   const used = new Set(remembered.values());
@@ -52,7 +52,7 @@ export function chooseProjectPort(
  * Other units' former ports are not free, because a proxy may still send requests there.
  * @param remembered - the current or last port of each unit
  */
-export function choosePort(
+export function chooseAutoPort(
   unit: string,
   remembered: ReadonlyMap<string, number>,
   busy: ReadonlySet<number>,

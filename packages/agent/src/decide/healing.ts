@@ -1,8 +1,8 @@
 import { expandSpecifiers } from '@muster/core';
 import type { JobEnd, LoadedUnit, Log } from '@muster/core';
-import { isEnding, isUp } from './is-up.ts';
-import { readContent } from './unit-options.ts';
-import type { Content } from './unit-options.ts';
+import { isUnitStopping, isUp } from './is-up.ts';
+import { readHealingOptions } from './unit-options.ts';
+import type { HealingOptions } from './unit-options.ts';
 import type { UnitFileReader, UnitInput } from './unit-task.ts';
 
 /** Results of a start job that say nothing about the unit itself. The agent starts it again. */
@@ -16,10 +16,10 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  * ended, and which other units were active at the same time. docs/reference/unit-options.md lists
  * the exceptions.
  */
-export class Healing {
+export class HealingPolicy {
   readonly #log: Pick<Log, 'debug'>;
   /** The parsed options of the assigned unit files, by hash. */
-  readonly #contents = new Map<string, Content>();
+  readonly #contents = new Map<string, HealingOptions>();
   /** Units that are down although their start job has ended: a `Condition…=` was not met. */
   readonly #declined = new Set<string>();
   /** For each unit that has gone down, the units that were active just before that. */
@@ -82,7 +82,7 @@ export class Healing {
     if (wanted.size === 0) return;
     try {
       for (const [hash, text] of await texts.unitFiles([...wanted])) {
-        this.#contents.set(hash, readContent(text));
+        this.#contents.set(hash, readHealingOptions(text));
       }
     } catch (err) {
       this.#log.debug(
@@ -118,7 +118,8 @@ export class Healing {
   /** Returns whether the host's unit `host` was active along with `unit`, and has been stopped. */
   #wentDownWith(unit: string, host: string): boolean {
     const now = this.#listedBefore.get(host);
-    if (now !== undefined && (isEnding(now) || now.activeState === 'failed')) return isEnding(now);
+    if (now !== undefined && (isUnitStopping(now) || now.activeState === 'failed'))
+      return isUnitStopping(now);
     return this.#upBefore.get(unit)?.has(host) === true && !isUp(now ?? null);
   }
 

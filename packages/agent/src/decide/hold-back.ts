@@ -1,18 +1,18 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import { isUp } from './is-up.ts';
-import type { UnitInput, UnitTask } from './unit-task.ts';
 import { readDependencies } from './unit-options.ts';
+import type { UnitInput, UnitTask } from './unit-task.ts';
 
 /** Why the task of a unit cannot be carried out yet. */
-export interface Obstacle {
+export interface TaskBlocker {
   /** Null if the unit is merely waiting, and nothing has failed. */
   readonly error: Error | null;
   /** Whether the error has yet to be reported. */
   readonly isNew: boolean;
 }
 
-export interface SortedTasks {
+export interface TasksByReadiness {
   readonly ready: readonly UnitTask[];
   readonly waiting: readonly UnitTask[];
   readonly failed: readonly { readonly task: UnitTask; readonly error: Error }[];
@@ -23,27 +23,27 @@ export interface SortedTasks {
  * starts of units that depend on them. A stop is never blocked.
  * @param texts - the unit files, by hash
  */
-export function holdBack(
+export function holdBackBlockedTasks(
   tasks: readonly UnitTask[],
-  ownObstacles: ReadonlyMap<string, Obstacle>,
+  ownBlockers: ReadonlyMap<string, TaskBlocker>,
   inputs: ReadonlyMap<string, UnitInput>,
   texts: ReadonlyMap<string, string>,
-): SortedTasks {
-  const own = new Map(ownObstacles);
+): TasksByReadiness {
+  const own = new Map(ownBlockers);
   for (const { unit, awaitsLeader } of tasks)
     if (awaitsLeader === true) own.set(unit, { error: null, isNew: false });
-  const obstacles = withDependents(tasks, own, inputs, texts);
+  const blockers = withDependents(tasks, own, inputs, texts);
   const ready: UnitTask[] = [];
   const waiting: UnitTask[] = [];
-  const failed: SortedTasks['failed'][number][] = [];
+  const failed: TasksByReadiness['failed'][number][] = [];
   for (const task of tasks) {
-    const obstacle = obstacles.get(task.unit);
+    const blocker = blockers.get(task.unit);
     const input = inputs.get(task.unit);
-    if (obstacle === undefined || input === undefined) ready.push(task);
+    if (blocker === undefined || input === undefined) ready.push(task);
     else if (task.job === 'stop' || runsDestroyed(input)) ready.push(onlyStop(task, input));
     else if (task.wasFenced === true && canResume(input)) ready.push(onlyResume(task));
-    else if (obstacle.error === null || !obstacle.isNew) waiting.push(task);
-    else failed.push({ task, error: withOutcome(obstacle.error, input) });
+    else if (blocker.error === null || !blocker.isNew) waiting.push(task);
+    else failed.push({ task, error: withOutcome(blocker.error, input) });
   }
   return { ready, waiting, failed };
 }
@@ -54,31 +54,31 @@ export function holdBack(
  */
 function withDependents(
   tasks: readonly UnitTask[],
-  ownObstacles: ReadonlyMap<string, Obstacle>,
+  ownBlockers: ReadonlyMap<string, TaskBlocker>,
   inputs: ReadonlyMap<string, UnitInput>,
   texts: ReadonlyMap<string, string>,
-): ReadonlyMap<string, Obstacle> {
-  if (ownObstacles.size === 0) return ownObstacles;
-  const obstacles = new Map(ownObstacles);
+): ReadonlyMap<string, TaskBlocker> {
+  if (ownBlockers.size === 0) return ownBlockers;
+  const blockers = new Map(ownBlockers);
   const starts = tasks.flatMap(({ unit, job, checkpoint }) => {
     const text = texts.get(checkpoint?.hash ?? '');
-    if (text === undefined || job === null || job === 'stop' || obstacles.has(unit)) return [];
+    if (text === undefined || job === null || job === 'stop' || blockers.has(unit)) return [];
     return { unit, ...readDependencies(text, unit) };
   });
   const unmarked = new Set(
     tasks.filter((task) => task.awaitsLeader === true || task.mark != null).map(({ unit }) => unit),
   );
   // This loop also visits the entries that it adds, so indirect dependents are blocked too.
-  for (const [missing, { error }] of obstacles) {
+  for (const [missing, { error }] of blockers) {
     if (inputs.get(missing)?.fileHash !== null && !unmarked.has(missing)) continue;
     for (const { unit, needed, wanted } of starts) {
       const waits = needed.includes(missing) || (error === null && wanted.includes(missing));
-      if (!waits || obstacles.has(unit)) continue;
+      if (!waits || blockers.has(unit)) continue;
       const own = error === null ? null : new Error(`it needs ${missing}: ${error.message}`);
-      obstacles.set(unit, { error: own, isNew: true });
+      blockers.set(unit, { error: own, isNew: true });
     }
   }
-  return obstacles;
+  return blockers;
 }
 
 /** Returns whether the running copy is of a unit that has been destroyed and submitted again. */

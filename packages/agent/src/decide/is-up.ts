@@ -11,6 +11,6 @@ export function isUp(loaded: LoadedUnit | null): boolean {
  * `deactivating` as well, but systemd starts it again. To stop it, the agent has to request a stop,
  * which replaces the restart.
  */
-export function isEnding({ activeState, job }: LoadedUnit): boolean {
+export function isUnitStopping({ activeState, job }: LoadedUnit): boolean {
   return job === 'stop' || (activeState === 'deactivating' && job === null);
 }

@@ -1,8 +1,8 @@
 import { isHolder } from '@muster/core';
 import type { AgentSnapshot, Assignment, RunMark, UnitCheckpoint } from '@muster/core';
-import { credentialRevisions } from './new-credentials.ts';
-import { recordOnly } from './plan-ends.ts';
 import { isUp } from './is-up.ts';
+import { credentialRevisions } from './new-credentials.ts';
+import { emptyTask } from './plan-ends.ts';
 import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /*
@@ -12,12 +12,14 @@ import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
  */
 
 /** Returns whether the checkpoint was written before this machine accepted the restored store. */
-export function isFromBefore(checkpoint: UnitCheckpoint, snapshot: AgentSnapshot): boolean {
+export function isFromBeforeRestore(checkpoint: UnitCheckpoint, snapshot: AgentSnapshot): boolean {
   return snapshot.keepsUnits === true && checkpoint.acceptedAt !== snapshot.acceptedAt;
 }
 
 /** Returns the file and state last requested of systemd, counting a job that is still pending. */
-export function lastOrder(checkpoint: UnitCheckpoint): Pick<Assignment, 'hash' | 'desiredState'> {
+export function lastRequestedState(
+  checkpoint: UnitCheckpoint,
+): Pick<Assignment, 'hash' | 'desiredState'> {
   const { pending, begins, hash } = checkpoint;
   if (pending !== 'start' && pending !== 'restart') return checkpoint;
   const desiredState = pending === 'start' ? 'launched' : checkpoint.desiredState;
@@ -28,18 +30,18 @@ export function lastOrder(checkpoint: UnitCheckpoint): Pick<Assignment, 'hash' |
  * For a unit from before a restore, sets `kept` or `adopted` in its input.
  * @param excerptOf - returns `Kept.excerpt` for the hash of a unit file
  */
-export function compareWithRestored(
+export function markKeptOrAdopted(
   input: UnitInput,
   snapshot: AgentSnapshot,
   excerptOf: (hash: string) => string | undefined,
 ): UnitInput {
   const { unit, checkpoint } = input;
-  if (checkpoint === null || !isFromBefore(checkpoint, snapshot)) return input;
+  if (checkpoint === null || !isFromBeforeRestore(checkpoint, snapshot)) return input;
   const { acceptedAt = 0, released, isOnHold } = snapshot;
   const isReleased = released?.has(unit) === true && isOnHold !== true;
   const next = { adopted: adopted(input.assignment, checkpoint, snapshot) };
   if (!wouldBeEnded(input, checkpoint)) return { ...input, ...next };
-  const { hash, desiredState } = lastOrder(checkpoint);
+  const { hash, desiredState } = lastRequestedState(checkpoint);
   const excerpt = excerptOf(hash);
   const kept = { desiredState, orderedAt: checkpoint.answers, acceptedAt };
   // A released unit is reported as kept until it is adopted: the leader then deletes the release.
@@ -62,7 +64,7 @@ function wouldBeEnded(
 ): boolean {
   // A unit that was already being removed before the restore may finish stopping.
   if (assignment === null) return checkpoint.pending !== 'stop';
-  const { hash, desiredState } = lastOrder(checkpoint);
+  const { hash, desiredState } = lastRequestedState(checkpoint);
   if (!isHolder(assignment) || assignment.hash !== hash) return true;
   if (assignment.desiredState === 'loaded') return desiredState === 'launched';
   if (checkpoint.runsWith !== undefined && isUp(loaded)) return true;
@@ -112,15 +114,15 @@ function adopted(
 }
 
 /** Returns the task that saves a unit's rewritten checkpoint after a restore. It has no job. */
-export function planAdoption(input: UnitInput, checkpoint: UnitCheckpoint): UnitTask {
+export function planAdoptionAfterRestore(input: UnitInput, checkpoint: UnitCheckpoint): UnitTask {
   const { unit, assignment } = input;
   const reason = 'it follows the restored store from now on';
-  const task = { ...recordOnly(unit, assignment ?? { modRevision: 0 }, reason), checkpoint };
+  const task = { ...emptyTask(unit, assignment ?? { modRevision: 0 }, reason), checkpoint };
   const mark = handedOn(input);
   if (mark !== null) return { ...task, mark, checkpoint: { ...checkpoint, run: mark.run } };
   if (assignment?.onPartition !== 'stop') return task;
   // Set the epoch now, because a timer or a socket may start the unit without the agent.
-  return { ...task, epoch: epochOf(assignment, checkpoint), setsEpoch: true };
+  return { ...task, epoch: fencingEpochOf(assignment, checkpoint), setsEpoch: true };
 }
 
 /** Returns the mark that gives the open run the result of a job that ran here after the backup. */
@@ -140,7 +142,7 @@ function handedOn({
 }
 
 /** Returns `MUSTER_EPOCH` for an assignment. It never falls, even if a restore lowers revisions. */
-export function epochOf(
+export function fencingEpochOf(
   { modRevision }: Assignment,
   { acceptedAt = 0 }: Pick<MachineFacts, 'acceptedAt'>,
 ): number {

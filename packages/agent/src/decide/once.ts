@@ -1,8 +1,8 @@
 import { failedRunPhrase, failureStatus, isHolder, isJobDone } from '@muster/core';
 import type { Assignment, Run, RunMark, RunStage, StateReport } from '@muster/core';
 import { isUp } from './is-up.ts';
-import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
 import { isStartRequested } from './requested-start.ts';
+import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
 
 /*
  * The rules for a job with `Once=yes`. The leader decides whether it runs, and says so in the
@@ -23,8 +23,8 @@ function isLaunched(assignment: Assignment): boolean {
   return isHolder(assignment) && assignment.desiredState === 'launched';
 }
 
-/** Whether the leader has yet to say that the launched job may run here, or how its run has ended. */
-export function awaitsLeader(input: UnitInput, bootId: string): boolean {
+/** Whether the leader has yet to permit the launched job here, or to record how its run ended. */
+export function isAwaitingRunDecision(input: UnitInput, bootId: string): boolean {
   const { assignment } = input;
   if (assignment?.run === undefined || !isLaunched(assignment)) return false;
   if (assignment.run === null) return true;
@@ -34,7 +34,7 @@ export function awaitsLeader(input: UnitInput, bootId: string): boolean {
 }
 
 /** Returns the job's next mark, null to remove its mark, or undefined to leave it unchanged. */
-export function nextMark(input: UnitInput, bootId: string): RunMark | null | undefined {
+export function nextRunMark(input: UnitInput, bootId: string): RunMark | null | undefined {
   const { assignment, mark } = input;
   if (assignment?.run === undefined) return undefined;
   const { run } = assignment;
@@ -57,7 +57,7 @@ function nextStage(
 }
 
 /** Returns the job that systemd needs for a launched unit with `Once=yes`. */
-export function jobForRun(
+export function systemdJobForOnceUnit(
   input: UnitInput,
   assignment: Assignment,
   { bootId, fenced }: MachineFacts,
@@ -90,7 +90,7 @@ export function jobForRun(
  * Corrects the state of a job with `Once=yes`. systemd knows only this boot of this machine, and
  * would call a job skipped that has succeeded, or say nothing of one that has failed elsewhere.
  */
-export function withRun(plain: StateReport, input: UnitInput): StateReport {
+export function withOnceRunResult(plain: StateReport, input: UnitInput): StateReport {
   const { unit, assignment, checkpoint, mark, loaded } = input;
   if (assignment?.run === undefined) return plain;
   const { run } = assignment;

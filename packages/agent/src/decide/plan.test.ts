@@ -1,6 +1,6 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { checkpointBefore, planUnit } from './plan.ts';
+import { checkpointBeforeJob, planUnit } from './plan.ts';
 import type { MachineFacts, UnitInput } from './unit-task.ts';
 
 const facts: MachineFacts = {
@@ -303,7 +303,7 @@ describe('a unit with a requested start', () => {
   test('is started even if musterd died before it could request the job', () => {
     const task = planUnit(input({ ...again, loaded: loaded('failed') }), facts);
     if (task === null) throw new Error('no task was planned');
-    const kept = checkpointBefore(again.checkpoint, task);
+    const kept = checkpointBeforeJob(again.checkpoint, task);
     expect(kept).toMatchObject({ pending: 'start', starts: 1 });
     expect(gist({ ...again, checkpoint: kept, loaded: loaded('failed') })).toBe('start save');
     expect(gist({ ...again, checkpoint: kept, loaded: waiting })).toBe('start save');
@@ -324,7 +324,7 @@ describe('musterd died between a request to systemd and the checkpoint after it'
     const before = input({ ...over });
     const task = planUnit(before, facts);
     if (task === null) throw new Error('no task was planned');
-    const kept = checkpointBefore(before.checkpoint, task);
+    const kept = checkpointBeforeJob(before.checkpoint, task);
     if (kept === null) throw new Error('nothing was noted');
     return kept;
   };

@@ -1,11 +1,11 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import { getsNoFile, isTrigger, waitsForRestart } from '@muster/core';
-import { isEnding, isUp } from './is-up.ts';
-import { epochOf, planAdoption } from './kept.ts';
+import { isUnitStopping, isUp } from './is-up.ts';
+import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
-import { awaitsLeader, jobForRun, nextMark } from './once.ts';
-import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
-import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
+import { isAwaitingRunDecision, nextRunMark, systemdJobForOnceUnit } from './once.ts';
+import { emptyTask, planReleasedUnit, planRemoval } from './plan-ends.ts';
+import { isHealthRestartDue, isStartRequested } from './requested-start.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
@@ -13,11 +13,12 @@ import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts'
  *
  * Starts, stops and restarts follow from the difference between the assignment and the checkpoint,
  * so that each is requested only once. Only two things are repaired whenever they differ: unit
- * files, and launched units that must stay up (`Healing`).
+ * files, and launched units that must stay up (`HealingPolicy`).
  */
 export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (facts.isOnHold === true) return null;
-  if (input.adopted !== undefined) return facts.isHeld ? planAdoption(input, input.adopted) : null;
+  if (input.adopted !== undefined)
+    return facts.isHeld ? planAdoptionAfterRestore(input, input.adopted) : null;
   if (input.kept !== undefined) return null;
   const task = withMark(nextStep(input, facts), input, facts);
   if (task?.job === 'stop' && input.checkpoint?.leavesUntil !== undefined)
@@ -29,9 +30,9 @@ export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null
 function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, assignment } = input;
   if (assignment?.run === undefined) return task;
-  const plain = recordOnly(unit, assignment, 'its run has changed');
-  if (awaitsLeader(input, facts.bootId)) return { ...plain, awaitsLeader: true };
-  const mark = nextMark(input, facts.bootId);
+  const plain = emptyTask(unit, assignment, 'its run has changed');
+  if (isAwaitingRunDecision(input, facts.bootId)) return { ...plain, awaitsLeader: true };
+  const mark = nextRunMark(input, facts.bootId);
   // Without a task, the file on disk may still be another version, which must not get the permit.
   if (mark === undefined || (task === null && mark?.stage === 'permitted')) return task;
   return { ...(task ?? plain), mark };
@@ -40,7 +41,7 @@ function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts):
 function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { assignment } = input;
   if (assignment === null) return planRemoval(input);
-  if (assignment.role === 'released') return planReleased(input, assignment);
+  if (assignment.role === 'released') return planReleasedUnit(input, assignment);
   if (assignment.isLeaving === true) return planLeaving(input, assignment, facts);
   const isPrepared = getsNoFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
   const needsWrite = input.fileHash !== assignment.hash && !isPrepared;
@@ -72,7 +73,9 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
       ? { stamp: assignment.stamp }
       : {}),
     epoch:
-      isBound && (needsWrite || requested.keepsEpoch !== true) ? epochOf(assignment, facts) : null,
+      isBound && (needsWrite || requested.keepsEpoch !== true)
+        ? fencingEpochOf(assignment, facts)
+        : null,
     remove: false,
     checkpoint,
     isHealing: requested.isHealing,
@@ -112,7 +115,7 @@ function requestForLaunched(
 ): RunRequest | null {
   const { checkpoint, loaded } = input;
   if (assignment.run !== undefined) {
-    const job = jobForRun(input, assignment, facts);
+    const job = systemdJobForOnceUnit(input, assignment, facts);
     return job === null ? noJob : request(job, 'its run with Once=yes is due');
   }
   if (checkpoint === null) return request('start', 'launched here');
@@ -151,7 +154,7 @@ function requestForLaunched(
   if (isOutdated(input, checkpoint.hash)) return request('restart', 'new content');
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
-  if (isRunning && isCheckRestartOpen(input) && input.invocationId === assignment.restartOf)
+  if (isRunning && isHealthRestartDue(input) && input.invocationId === assignment.restartOf)
     return request('restart', 'it is unhealthy, or its files were replaced');
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   if (isStartDuringWait) return { ...request('start', 'start requested'), keepsEpoch: true };
@@ -181,7 +184,7 @@ function requestAfterRestart(
   assignment: Assignment,
 ): RunRequest | null {
   const progress = pendingRestart(input);
-  const isUnhealthy = isCheckRestartOpen(input) && input.invocationId === assignment.restartOf;
+  const isUnhealthy = isHealthRestartDue(input) && input.invocationId === assignment.restartOf;
   if (progress === 'due' || (progress === 'done' && isUnhealthy))
     return request('restart', 'a restart was pending');
   const next = requestForAdopted(input, checkpoint, assignment);
@@ -248,14 +251,14 @@ function planLeaving(
 ): UnitTask | null {
   const { loaded } = input;
   // The unit is already stopping. The agent plans again when it has ended.
-  if (loaded !== null && isEnding(loaded)) return null;
+  if (loaded !== null && isUnitStopping(loaded)) return null;
   const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
   const job = isUp(loaded) || isStarting ? 'stop' : null;
   const checkpoint = checkpointAfter(input, assignment, facts, job);
   const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
   if (job === null && isRecorded) return null;
   const reason = `it has to leave this machine: ${assignment.reason}`;
-  return { ...recordOnly(input.unit, assignment, reason), job, checkpoint };
+  return { ...emptyTask(input.unit, assignment, reason), job, checkpoint };
 }
 
 function checkpointAfter(
@@ -335,7 +338,7 @@ function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
  * from it that the job may have been requested.
  * @param after - see `UnitCheckpoint.begins`
  */
-export function checkpointBefore(
+export function checkpointBeforeJob(
   previous: UnitCheckpoint | null,
   task: UnitTask,
   after?: string,

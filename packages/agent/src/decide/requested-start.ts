@@ -10,7 +10,7 @@ export function isStartRequested(
   return (checkpoint.starts ?? 0) < (assignment.starts ?? 0);
 }
 
-/** Returns whether the leader's order to restart an unhealthy run is not yet carried out. */
-export function isCheckRestartOpen({ assignment, checkpoint }: UnitInput): boolean {
+/** Returns whether an ordered restart for a failed check or lost files is still to be done. */
+export function isHealthRestartDue({ assignment, checkpoint }: UnitInput): boolean {
   return assignment?.restartOf !== undefined && assignment.restartOf !== checkpoint?.restartOf;
 }

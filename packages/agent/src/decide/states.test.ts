@@ -1,5 +1,5 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint, UnitRun } from '@muster/core';
-import { deriveState } from './states.ts';
+import { deriveUnitState } from './states.ts';
 
 const checkpoint = (unit: string): UnitCheckpoint => ({
   unit,
@@ -57,10 +57,10 @@ test.each<[what: string, unit: string, activeState: string | null, UnitRun | nul
     flapping: null,
     previous: null,
   };
-  const first = deriveState(input, evidence);
+  const first = deriveUnitState(input, evidence);
   expect(first.result).toBe(expected);
   // If systemd is not asked again, the result stays the same.
-  expect(deriveState(input, { ...evidence, run: null, previous: first }).result).toBe(expected);
+  expect(deriveUnitState(input, { ...evidence, run: null, previous: first }).result).toBe(expected);
 });
 
 test('a unit that waits for a restart keeps its exit status until it has run again', () => {
@@ -82,13 +82,13 @@ test('a unit that waits for a restart keeps its exit status until it has run aga
     flapping: null,
   };
   const exit = { code: 'exited', status: 203 } as const;
-  const previous = deriveState(input, {
+  const previous = deriveUnitState(input, {
     ...evidence,
     run: { ...run('exit-code'), exit },
     previous: null,
   });
   const exits = [run('success'), { ...run('success'), invocationId: 'b'.repeat(32) }].map(
-    (next) => deriveState(input, { ...evidence, run: next, previous }).exit,
+    (next) => deriveUnitState(input, { ...evidence, run: next, previous }).exit,
   );
   expect(exits).toEqual([exit, undefined]);
 });
@@ -107,7 +107,7 @@ test('a stopped run with Once=yes stays failed while another unit has queued a s
     run: { id: 6, content: 'a', rerun: 0, machine: 'm1', bootId: 'boot', outcome: 'failed' },
     modRevision: 7,
   };
-  const state = deriveState(
+  const state = deriveUnitState(
     {
       unit,
       assignment,
@@ -152,8 +152,8 @@ test.each(['/files/trees/', '/files/objects/', 'localhost/muster-files:'])(
       previous: null,
     };
     const text = place + 'a'.repeat(64);
-    const { problem } = deriveState(input, { ...evidence, problem: { text, revision: 1 } });
-    const { pulling } = deriveState(input, { ...evidence, download: { pulling: text } });
+    const { problem } = deriveUnitState(input, { ...evidence, problem: { text, revision: 1 } });
+    const { pulling } = deriveUnitState(input, { ...evidence, download: { pulling: text } });
     expect([problem, pulling]).toEqual([place + 'a'.repeat(12), place + 'a'.repeat(12)]);
   },
 );

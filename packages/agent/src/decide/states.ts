@@ -13,12 +13,12 @@ import {
 } from '@muster/core/files';
 import type { Download } from '@muster/core/files';
 import { isUp } from './is-up.ts';
-import { lastOrder } from './kept.ts';
-import { withRun } from './once.ts';
+import { lastRequestedState } from './kept.ts';
+import { withOnceRunResult } from './once.ts';
 import type { UnitInput } from './unit-task.ts';
 
 /** Why an assignment could not be carried out. */
-export interface Problem {
+export interface AssignmentProblem {
   /** One sentence for the user. */
   readonly text: string;
   readonly details?: ProblemDetails | undefined;
@@ -29,7 +29,7 @@ export interface Problem {
 }
 
 /** Returns the problem of an assignment whose task has failed with this error. */
-export function problemOf(error: unknown, revision: number): Problem {
+export function problemFromError(error: unknown, revision: number): AssignmentProblem {
   const problem = { text: messageOf(error), revision };
   if (error instanceof CredentialNotSetError)
     return { ...problem, details: { code: error.code, credential: error.credential } };
@@ -38,14 +38,14 @@ export function problemOf(error: unknown, revision: number): Problem {
 }
 
 /** Everything that a state is derived from, besides the unit's input. */
-export interface Evidence {
+export interface UnitStateInputs {
   readonly bootId: string;
   /** The current time, in ms since the epoch. */
   readonly now: number;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
   readonly run: UnitRun | null;
   /** Why the last task failed, or null if it succeeded. */
-  readonly problem: Problem | null;
+  readonly problem: AssignmentProblem | null;
   /** Why the unit's checkpoint could not be written after its task, or null if it was. */
   readonly unwritten: string | null;
   readonly download?: Download | undefined;
@@ -58,7 +58,7 @@ export interface Evidence {
 }
 
 /** Derives the state to publish for one unit. Pure. */
-export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
+export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): StateReport {
   const { unit, assignment, checkpoint, fileHash, loaded } = input;
   const { previous, run, download } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
@@ -89,8 +89,14 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
   };
   const { kept, adopted } = input;
   if (kept !== undefined && checkpoint !== null)
-    return withRun({ ...report, kept, hash: lastOrder(checkpoint).hash, answers: 0 }, input);
-  return withRun(adopted === undefined ? report : { ...report, answers: adopted.answers }, input);
+    return withOnceRunResult(
+      { ...report, kept, hash: lastRequestedState(checkpoint).hash, answers: 0 },
+      input,
+    );
+  return withOnceRunResult(
+    adopted === undefined ? report : { ...report, answers: adopted.answers },
+    input,
+  );
 }
 
 /**
@@ -99,7 +105,7 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
  */
 function deriveProblem(
   { checkpoint, loaded }: UnitInput,
-  { problem, unwritten }: Evidence,
+  { problem, unwritten }: UnitStateInputs,
 ): string | null {
   const hasEnded = checkpoint?.desiredState !== 'launched' && !isUp(loaded);
   if (problem !== null) return withShortDigests(problem.text);
@@ -121,7 +127,10 @@ function withShortDigests(text: string): string {
  * Returns `UnitState.answers`, the revision that the state acknowledges. An assignment is
  * acknowledged when its job has ended, or at once if the unit is starting, which can take long.
  */
-function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: Evidence): number {
+function deriveAnswers(
+  { assignment, checkpoint, loaded }: UnitInput,
+  evidence: UnitStateInputs,
+): number {
   const { problem } = evidence;
   const before = evidence.previous?.answers ?? 0;
   // The leader starts the unit elsewhere as soon as this machine acknowledges the assignment, so it
@@ -134,7 +143,10 @@ function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: 
   return checkpoint.answers;
 }
 
-function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): ProcessExit | null {
+function deriveExit(
+  loaded: UnitInput['loaded'],
+  { run, previous }: UnitStateInputs,
+): ProcessExit | null {
   const isSameState = previous?.activeState === (loaded?.activeState ?? 'inactive');
   const known = isSameState ? (previous.exit ?? null) : null;
   if (run === null) return known;
@@ -145,7 +157,10 @@ function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): P
 }
 
 /** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
-function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: Evidence): boolean {
+function isSkipped(
+  { checkpoint, loaded }: UnitInput,
+  { previous, awaitsJob }: UnitStateInputs,
+): boolean {
   if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
   return !isSameStart || previous.isSkipped === true;
@@ -154,7 +169,10 @@ function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: E
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
-function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidence): string | null {
+function deriveResult(
+  { unit, checkpoint, loaded }: UnitInput,
+  evidence: UnitStateInputs,
+): string | null {
   const { run, previous } = evidence;
   if (evidence.awaitsJob || loaded?.activeState === 'activating') return null;
   if (checkpoint?.wasStarted !== true) {
@@ -174,7 +192,7 @@ function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidenc
 }
 
 /** Returns whether two reports are equal, ignoring the restart count of a flapping unit. */
-export function sameReport(a: StateReport, b: StateReport): boolean {
+export function isSameReport(a: StateReport, b: StateReport): boolean {
   return (
     a.loadState === b.loadState &&
     a.activeState === b.activeState &&
@@ -184,12 +202,12 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     a.exit?.option === b.exit?.option &&
-    sameHealth(a, b) &&
+    isSameHealth(a, b) &&
     sameTimer(a.timer, b.timer) &&
     (a.flapping === undefined) === (b.flapping === undefined) &&
     a.mark?.run === b.mark?.run &&
     a.mark?.stage === b.mark?.stage &&
-    sameDownload(a, b) &&
+    isSameDownload(a, b) &&
     a.problem === b.problem &&
     a.since === b.since &&
     a.bootId === b.bootId &&
@@ -201,7 +219,7 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
   );
 }
 
-export function sameDownload(a: Download, b: Download): boolean {
+export function isSameDownload(a: Download, b: Download): boolean {
   return (
     a.pulling === b.pulling &&
     a.fetching?.path === b.fetching?.path &&
@@ -212,7 +230,7 @@ export function sameDownload(a: Download, b: Download): boolean {
 /** The fields of a unit's state that come from its health check and its crashes. */
 export type HealthFields = Pick<StateReport, 'check' | 'crash'>;
 
-export function sameHealth(a: HealthFields, b: HealthFields): boolean {
+export function isSameHealth(a: HealthFields, b: HealthFields): boolean {
   return (
     a.check?.status === b.check?.status &&
     a.check?.isOutdated === b.check?.isOutdated &&

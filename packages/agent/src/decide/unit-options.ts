@@ -9,8 +9,8 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 
-/** The options of a unit file that `Healing` needs. Specifiers are not expanded. */
-export interface Content {
+/** The options of a unit file that `HealingPolicy` needs. Specifiers are not expanded. */
+export interface HealingOptions {
   /** The unit has `Restart=always`, and no option that makes systemd leave it down. */
   readonly restartsAlways: boolean;
   /** Units that take this one down when they are stopped. */
@@ -19,7 +19,7 @@ export interface Content {
   readonly conflicts: readonly string[];
 }
 
-export function readContent(text: string): Content {
+export function readHealingOptions(text: string): HealingOptions {
   const file = parseUnitFile(text);
   const slice = lastOption(file, 'Service', 'Slice');
   // With these options systemd may leave the unit down, depending on how it ended. That is no

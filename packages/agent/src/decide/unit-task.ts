@@ -24,7 +24,7 @@ export interface UnitInput {
   readonly loaded: LoadedUnit | null;
   /** The mark of a `Once=yes` job, read after `loaded`. Null if the job has none. */
   readonly mark?: RunMark | null;
-  /** The id of the current run. It is read only if a restart is pending or `isCheckRestartOpen`. */
+  /** The id of the current run. It is read only if a restart is pending or `isHealthRestartDue`. */
   readonly invocationId?: string | null;
   /** The hashes of older unit files that differ from the assigned one without needing a restart. */
   readonly equivalentHashes?: readonly string[];
@@ -48,7 +48,7 @@ export interface MachineFacts {
   readonly isOnHold?: true | undefined;
   /** Units that were stopped because the lease was lost. See `Systemd.fenced`. */
   readonly fenced: ReadonlySet<string>;
-  /** Returns whether a launched unit must be started whenever it is down. See `Healing`. */
+  /** Returns whether a launched unit must be started whenever it is down. See `HealingPolicy`. */
   readonly mustStayUp: (unit: string, hash: string) => boolean;
 }
 

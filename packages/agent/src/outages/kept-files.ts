@@ -16,7 +16,7 @@ import type {
 import type { UnitHost } from '@muster/core/files';
 import { keptExcerpt } from '@muster/core/recovery';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
-import { isFromBefore, lastOrder } from '../decide/kept.ts';
+import { isFromBeforeRestore, lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader } from '../decide/unit-task.ts';
 
 export interface KeptFilesOptions {
@@ -87,7 +87,9 @@ export class KeptFiles {
     host?: Pick<UnitHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
-      const earlier = checkpoints().filter((checkpoint) => isFromBefore(checkpoint, snapshot));
+      const earlier = checkpoints().filter((checkpoint) =>
+        isFromBeforeRestore(checkpoint, snapshot),
+      );
       if (earlier.length > 0) await this.#read(earlier, host);
       this.#collectedFor = snapshot.acceptedAt;
       this.#listeners.call();
@@ -108,11 +110,13 @@ export class KeptFiles {
     const saved = new Map([...stored, ...(this.#unsaved ?? [])]);
     const texts = new Map((await assignments.load())?.files);
     for (const { hash, text } of saved.values()) texts.set(hash, text);
-    const missing = checkpoints.map((each) => lastOrder(each).hash).filter((h) => !texts.has(h));
+    const missing = checkpoints
+      .map((each) => lastRequestedState(each).hash)
+      .filter((h) => !texts.has(h));
     for (const [hash, text] of await registry.unitFiles(missing)) texts.set(hash, text);
     for (const checkpoint of checkpoints) {
       const { unit } = checkpoint;
-      const { hash } = lastOrder(checkpoint);
+      const { hash } = lastRequestedState(checkpoint);
       const text = texts.get(hash) ?? asStored(host?.writtenText(unit), hash);
       if (text === null) {
         log.warn({ unit }, 'the stored text of a unit from before the restore is not known here');

@@ -1,6 +1,6 @@
 import { earlier, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isEnding, isUp } from '../decide/is-up.ts';
+import { isUnitStopping, isUp } from '../decide/is-up.ts';
 
 export interface SelfFencingOptions {
   readonly registry: AgentRegistry;
@@ -83,7 +83,7 @@ export class SelfFencing {
     if (bound.size === 0) return false;
     const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
     if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
-    const running = up.filter((unit) => !isEnding(unit)).map(({ name }) => name);
+    const running = up.filter((unit) => !isUnitStopping(unit)).map(({ name }) => name);
     if (running.length > 0) {
       await systemd.markFenced(running).catch((err: unknown) => {
         log.warn(
@@ -113,6 +113,6 @@ export async function clearFencedMarks(
 ): Promise<void> {
   for (const [name, mark] of fenced) {
     const unit = loaded.get(name) ?? null;
-    if (unit !== null && isUp(unit) && !isEnding(unit)) await systemd.clearFenced(name, mark);
+    if (unit !== null && isUp(unit) && !isUnitStopping(unit)) await systemd.clearFenced(name, mark);
   }
 }

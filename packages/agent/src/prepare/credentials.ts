@@ -1,27 +1,27 @@
 import { mayNameCredentials } from '@muster/core';
-import { credentialNeeds } from '../credentials/credential-keeper.ts';
-import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
-import { madeAtStart } from '../credentials/made-at-start.ts';
+import { credentialsNeededBy } from '../credentials/credential-controller.ts';
+import type { CredentialKeeper } from '../credentials/credential-controller.ts';
+import { credentialsCreatedAtStart } from '../credentials/made-at-start.ts';
 import type { Provider } from './provider.ts';
 
 /** Installs the present values of the credentials that a unit names. */
-export function credentialProvider(keeper: CredentialKeeper): Provider {
+export function credentialProvider(controller: CredentialKeeper): Provider {
   return {
-    keeper,
-    onChange: (listener) => keeper.onChange(listener),
+    controller,
+    onChange: (listener) => controller.onChange(listener),
     expires: true,
     mayBeNeeded: mayNameCredentials,
     need: ({ unit, job, checkpoint, isHealing }, { text, isRunning }) => {
       // A launched unit that keeps running, or is healed, already has its credentials.
       const runsOn = isRunning && job !== 'restart';
       if (isHealing || (runsOn && checkpoint?.desiredState === 'launched')) return null;
-      const named = credentialNeeds(unit, text);
+      const named = credentialsNeededBy(unit, text);
       if (named.length === 0) return null;
       return async (attempt) => {
         // A running unit is not ended in the hope that its next start creates a missing file.
-        const made = isRunning ? new Set<string>() : madeAtStart(unit, text);
+        const made = isRunning ? new Set<string>() : credentialsCreatedAtStart(unit, text);
         const required = checkpoint?.credentialRevision ?? 0;
-        attempt.providedRevision = await keeper.provide(named, required, made);
+        attempt.providedRevision = await controller.provide(named, required, made);
       };
     },
   };

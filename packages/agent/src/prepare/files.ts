@@ -9,16 +9,16 @@ import {
   treesNamedIn,
 } from '@muster/core/files';
 import type { Digest, Manifest, TreeSupply } from '@muster/core/files';
-import { checkPlacement } from './check-placement.ts';
+import { checkFileMounts } from './check-file-mounts.ts';
 import { placeUnit } from './placed-unit.ts';
-import type { FileOptions, PlacedUnit } from './placed-unit.ts';
-import type { Attempt, Provider } from './provider.ts';
+import type { PlacedUnit, UnitFilesOptions } from './placed-unit.ts';
+import type { PreparationAttempt, Provider } from './provider.ts';
 
 /** The minimum interval between progress reports, each of which is a write to etcd. */
 const reportEveryMs = 3_000;
 
 /** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
-export function fileProvider(options: FileOptions & { readonly clock: Clock }): Provider {
+export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock }): Provider {
   const { trees, unitHost: host, clock } = options;
   return {
     expires: true,
@@ -29,7 +29,7 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
       return async (attempt) => {
         const placed = placeUnit(unit, text, options);
         const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
-        await checkPlacement(placed, manifests, host);
+        await checkFileMounts(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
         // This step is repeated after an image pull. Then the text is already the generated
         // service.
@@ -54,7 +54,7 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
 }
 
 /** Returns the trees that the unit's file on disk uses, each with the name of its source. */
-function writtenTrees(unit: string, { trees, unitHost }: FileOptions): [string, Digest][] {
+function writtenTrees(unit: string, { trees, unitHost }: UnitFilesOptions): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
   // Skip trees that the file names but does not mount: those of other architectures or an image.
   return placesOfTrees(text).filter(
@@ -71,7 +71,7 @@ async function readyForUse(
   unit: string,
   { digests, file }: PlacedUnit,
   wasUp: boolean,
-  options: FileOptions,
+  options: UnitFilesOptions,
 ): Promise<void> {
   const { trees, unitHost } = options;
   if (trees === undefined) return;
@@ -93,7 +93,7 @@ async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<stri
 
 async function fetchEach(
   digests: ReadonlyMap<string, Digest>,
-  { progress, signal }: Attempt,
+  { progress, signal }: PreparationAttempt,
   { trees, clock }: { readonly trees: TreeSupply | undefined; readonly clock: Clock },
 ): Promise<Map<string, Manifest>> {
   const manifests = new Map<string, Manifest>();

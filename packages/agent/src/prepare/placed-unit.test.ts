@@ -1,7 +1,7 @@
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { makeManifest, placeOf, readSources, treeOption } from '@muster/core/files';
 import type { TreeSupply, UnitHost } from '@muster/core/files';
-import { checkPlacement } from './check-placement.ts';
+import { checkFileMounts } from './check-file-mounts.ts';
 import { placeUnit } from './placed-unit.ts';
 
 const manifest = makeManifest([
@@ -118,7 +118,7 @@ test.each(['a\\x0aUser\\x3droot', 'a\\x20b', 'a:b', 'a\\x2cb', '..-shop-a'])(
 const check = (lines: string, changes: Partial<UnitHost> = {}): Promise<void> => {
   const placed = place(`[Service]\n${lines}${shop}`);
   const all = readSources(placed.file).sources.map((each) => [placeOf(each), manifest] as const);
-  return checkPlacement(placed, new Map(all), { ...host, ...changes });
+  return checkFileMounts(placed, new Map(all), { ...host, ...changes });
 };
 
 test.each([

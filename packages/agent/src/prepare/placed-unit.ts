@@ -24,7 +24,7 @@ import {
 } from '@muster/core/files';
 import type { Digest, Layout, StoredImage, TreeSupply, UnitHost } from '@muster/core/files';
 
-export interface FileOptions {
+export interface UnitFilesOptions {
   /** Without a tree store, units with `Files=` are reported as failed and are not started. */
   readonly trees?: TreeSupply | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
@@ -47,7 +47,7 @@ export interface PlacedUnit {
 export function placeUnit(
   unit: string,
   text: string,
-  { trees, unitHost }: FileOptions,
+  { trees, unitHost }: UnitFilesOptions,
 ): PlacedUnit {
   if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
@@ -73,7 +73,7 @@ export function placeUnit(
 }
 
 /** Returns the destinations whose mount points are on the machine's own file system. */
-export function destinationsOnHost({
+export function mountDestinationsOnHost({
   file,
   layout,
 }: PlacedUnit): { readonly destination: string; readonly path: string }[] {
@@ -92,7 +92,7 @@ export function destinationsOnHost({
 export function mountedPaths(
   unit: string,
   text: string,
-  options: FileOptions,
+  options: UnitFilesOptions,
 ): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
     const placed = placeUnit(unit, text, options);
@@ -101,7 +101,7 @@ export function mountedPaths(
       const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
       return join(top, what.inside.replaceAll('%%', '%'));
     });
-    return { sources, destinations: destinationsOnHost(placed).map(({ path }) => path) };
+    return { sources, destinations: mountDestinationsOnHost(placed).map(({ path }) => path) };
   } catch (error) {
     if (error instanceof MusterError) return { sources: [], destinations: [] };
     throw error;
@@ -126,8 +126,8 @@ function plainPath(path: string): string {
   );
 }
 
-/** Returns the options with a prober whose commands see the files of the version that they check. */
-export function probingWithFiles<T extends FileOptions & { readonly prober: Prober }>(
+/** Wraps `options.prober` so that check commands see the `Files=` of the checked version. */
+export function withFileAwareProber<T extends UnitFilesOptions & { readonly prober: Prober }>(
   options: T,
 ): T {
   const { prober } = options;

@@ -1,18 +1,18 @@
 import { getsNoFile, StoreUnavailableError } from '@muster/core';
 import type { Revision } from '@muster/core';
 import type { Download } from '@muster/core/files';
-import { holdBack } from '../decide/hold-back.ts';
-import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
+import { holdBackBlockedTasks } from '../decide/hold-back.ts';
+import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
 import { isUp } from '../decide/is-up.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Attempt, PreparedUnit, Provide, Provider } from './provider.ts';
+import type { PreparationAttempt, PreparationStep, Provider, UnitToPrepare } from './provider.ts';
 
 interface Need {
   readonly provider: Provider;
-  readonly provide: Provide;
+  readonly provide: PreparationStep;
 }
 
-interface Preparation extends Attempt {
+interface Preparation extends PreparationAttempt {
   readonly needs: readonly Need[];
   /** The task's revision if a provider's result can expire, otherwise null. */
   readonly validFor: Revision | null;
@@ -42,7 +42,7 @@ export class Preparations {
     this.#onChange = onChange;
   }
 
-  /** Returns whether no preparation is running, finished or failed. */
+  /** Returns whether there are no preparations, not even failed ones. */
   isIdle(): boolean {
     return this.#all.size === 0;
   }
@@ -73,12 +73,12 @@ export class Preparations {
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
     reader: UnitFileReader,
-  ): Promise<SortedTasks> {
+  ): Promise<TasksByReadiness> {
     const outage = await this.#texts.read(tasks, reader);
     if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
     const inputs = new Map(allInputs.map((input) => [input.unit, input]));
     this.#forgetNeedless(tasks, inputs);
-    const obstacles = new Map<string, Obstacle>();
+    const blockers = new Map<string, TaskBlocker>();
     const texts = this.#texts.known;
     const completed = tasks.map((task) => {
       const { unit, write } = task;
@@ -87,7 +87,7 @@ export class Preparations {
       const hasCredentials = task.checkpoint?.credentialRevision !== undefined;
       const needsText = write !== null || task.job === 'restart' || (hash !== '' && hasCredentials);
       if (text === undefined && needsText && outage !== null) {
-        obstacles.set(unit, { error: outage, isNew: true });
+        blockers.set(unit, { error: outage, isNew: true });
         return task;
       }
       const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
@@ -106,20 +106,19 @@ export class Preparations {
       );
       const { state, error } = preparation;
       if (state === 'ready') return fileless ?? withProvided(task, preparation, isRunning);
-      obstacles.set(unit, { error, isNew: state === 'failed' });
+      blockers.set(unit, { error, isNew: state === 'failed' });
       if (state === 'failed') preparation.state = 'reported';
       return task;
     });
     // A unit has no task during its backoff, but must still block the units that depend on it.
     for (const [unit, { state, error }] of this.#all) {
-      if (state === 'reported' && !obstacles.has(unit))
-        obstacles.set(unit, { error, isNew: false });
+      if (state === 'reported' && !blockers.has(unit)) blockers.set(unit, { error, isNew: false });
     }
-    return holdBack(completed, obstacles, inputs, texts);
+    return holdBackBlockedTasks(completed, blockers, inputs, texts);
   }
 
   /** Asks the providers what a task needs. `text` is undefined for healing, or if etcd lacks it. */
-  #needsOf(task: UnitTask, text: string | undefined, how: Omit<PreparedUnit, 'text'>): Need[] {
+  #needsOf(task: UnitTask, text: string | undefined, how: Omit<UnitToPrepare, 'text'>): Need[] {
     const startsWritten = task.write === null && hashToStart(task) !== null;
     return this.#providers.flatMap((provider) => {
       const provide =
@@ -149,7 +148,7 @@ export class Preparations {
 
   #attemptFor(
     { unit, write, revision }: UnitTask,
-    file: Pick<Attempt, 'hash' | 'text'>,
+    file: Pick<PreparationAttempt, 'hash' | 'text'>,
     needs: readonly Need[],
   ): Preparation {
     const known = this.#all.get(unit);
@@ -198,7 +197,7 @@ async function provideAll(attempt: Preparation): Promise<void> {
 
 function withProvided(
   task: UnitTask,
-  { text, providedRevision }: Attempt,
+  { text, providedRevision }: PreparationAttempt,
   isRunning: boolean,
 ): UnitTask {
   const starts = task.job === 'restart' || (task.job === 'start' && !isRunning);
@@ -206,7 +205,7 @@ function withProvided(
   return { ...task, text, checkpoint: { ...task.checkpoint, providedRevision } };
 }
 
-/** Returns the hash of the file that the task writes or starts. Healing does not wait for podman. */
+/** Returns the hash of the file that the task writes or starts. Healing starts are exempt. */
 function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): string | null {
   const starts = (job === 'start' || job === 'restart') && !isHealing;
   return write ?? (starts ? (checkpoint?.hash ?? null) : null);

@@ -7,13 +7,13 @@ export interface Provider {
   /** A quick test of a unit file. If it is false, `need` is not called. */
   mayBeNeeded(text: string): boolean;
   /** Returns the work that the task must wait for, or null. It must not have side effects. */
-  need(task: UnitTask, unit: PreparedUnit): Provide | null;
+  need(task: UnitTask, unit: UnitToPrepare): PreparationStep | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
-  needForWritten?(task: UnitTask): Provide | null;
+  needForWritten?(task: UnitTask): PreparationStep | null;
   /** Set if the result can go stale. It is redone for each revision, and after later providers. */
   readonly expires?: true;
   /** A loop, run by the agent, that keeps the results current and removes unused ones. */
-  readonly keeper?: {
+  readonly controller?: {
     run(signal: AbortSignal): Promise<void>;
     /** Passes all units of this machine, and `acceptedAt` of their `AgentSnapshot`. */
     setUnits(units: readonly UnitInput[], acceptedAt?: Revision): void;
@@ -24,17 +24,17 @@ export interface Provider {
   onChange?(listener: () => void): Unsubscribe | undefined;
 }
 
-export interface PreparedUnit {
+export interface UnitToPrepare {
   readonly text: string;
   readonly isRunning: boolean;
   readonly assignment: Assignment | null;
 }
 
 /** A preparation step. It must be repeatable and not touch running units. Users see its errors. */
-export type Provide = (attempt: Attempt) => Promise<void>;
+export type PreparationStep = (attempt: PreparationAttempt) => Promise<void>;
 
 /** One attempt to make a unit ready. The providers work on it one after the other. */
-export interface Attempt {
+export interface PreparationAttempt {
   readonly hash: string;
   /** Aborts when the unit no longer needs the result. */
   readonly signal: AbortSignal;

@@ -1,18 +1,18 @@
 import type { Clock, Containers } from '@muster/core';
-import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
+import type { CredentialKeeper } from '../credentials/credential-controller.ts';
 import { confinementProvider } from './confinement.ts';
 import type { HostClash } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
 import { fileProvider } from './files.ts';
-import type { FileOptions } from './placed-unit.ts';
 import { imageProvider } from './images.ts';
+import type { UnitFilesOptions } from './placed-unit.ts';
 import type { Provider } from './provider.ts';
 import { proxyProvider } from './proxy.ts';
 import type { LocalProxy, ProxyOptions } from './proxy.ts';
-import { stampProvider } from './stamps.ts';
-import type { StampOptions } from './stamps.ts';
+import { timerStampProvider } from './stamps.ts';
+import type { TimerStampOptions } from './stamps.ts';
 
-export interface ProviderOptions extends FileOptions {
+export interface ProviderOptions extends UnitFilesOptions {
   readonly clock: Clock;
   /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
   readonly hostClash?: HostClash | undefined;
@@ -25,8 +25,8 @@ export interface ProviderOptions extends FileOptions {
 }
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
-export function providersOf(
-  options: ProviderOptions & ProxyOptions & StampOptions,
+export function createProviders(
+  options: ProviderOptions & ProxyOptions & TimerStampOptions,
 ): readonly Provider[] {
   const { credentials, containers } = options;
   return [
@@ -35,6 +35,6 @@ export function providersOf(
     fileProvider(options),
     options.proxy && proxyProvider(options.proxy, options),
     containers && imageProvider(containers),
-    stampProvider(options),
+    timerStampProvider(options),
   ].filter((provider) => provider !== undefined);
 }

@@ -24,12 +24,12 @@ async function told(
   const proxy = { run: jest.fn(), provide: jest.fn(), isPresent: async () => isPresent, setUnit };
   const snapshot = () => ({ revision: 1, assignments: [], settings: null, unreadable });
   const log = { debug: jest.fn(), info: jest.fn(), warn: jest.fn(), error: jest.fn() };
-  proxyProvider(proxy, { registry: { unitFiles, snapshot }, log }).keeper?.setUnits(units);
+  proxyProvider(proxy, { registry: { unitFiles, snapshot }, log }).controller?.setUnits(units);
   await settle();
   return { setUnit, unitFiles };
 }
 
-test("the keeper hears of the proxy's leave, and of no other", async () => {
+test("the controller hears of the proxy's leave, and of no other", async () => {
   const leaves = { leavesUntil: 1 };
   for (const isLeaving of [true, false]) {
     const { setUnit } = await told([input('web', leaves), input('proxy', isLeaving ? leaves : {})]);

@@ -33,7 +33,7 @@ export interface ProxyOptions {
 export function proxyProvider(proxy: LocalProxy, options: ProxyOptions): Provider {
   const finder = new UnitFinder(proxy, options);
   return {
-    keeper: {
+    controller: {
       run: (signal) => proxy.run(signal),
       setUnits: (units) => finder.setUnits(units, null),
       setOfflineUnits: (units, files) => finder.setUnits(units, files),

@@ -1,16 +1,16 @@
 import { maxTimerSkewMs } from '@muster/core';
 import type { Clock, Systemd } from '@muster/core';
 import type { UnitTask } from '../decide/unit-task.ts';
-import type { Provide, Provider } from './provider.ts';
+import type { PreparationStep, Provider } from './provider.ts';
 
-export interface StampOptions {
+export interface TimerStampOptions {
   readonly clock: Clock;
   readonly systemd: Pick<Systemd, 'timers'>;
 }
 
 /** Tells systemd, before a timer starts, when it has last triggered on any machine. */
-export function stampProvider({ clock, systemd }: StampOptions): Provider {
-  const need = ({ unit, stamp }: UnitTask): Provide | null => {
+export function timerStampProvider({ clock, systemd }: TimerStampOptions): Provider {
+  const need = ({ unit, stamp }: UnitTask): PreparationStep | null => {
     if (stamp === undefined) return null;
     return async ({ signal }) => {
       // systemd ignores a stamp in the future, and would trigger for the same time again.

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { StateReport } from '@muster/core';
-import { allowPublish } from './damping.ts';
+import { rateLimitStateWrite } from './damping.ts';
 import type { PublishedState } from './damping.ts';
 
 const up: StateReport = {
@@ -23,7 +23,7 @@ function written(reports: readonly { at: number; report: StateReport }[]): numbe
   const times: number[] = [];
   let told: PublishedState | undefined;
   for (const { at, report } of reports) {
-    const next = allowPublish(told, report, { now: at, unchangedSince: at });
+    const next = rateLimitStateWrite(told, report, { now: at, unchangedSince: at });
     if (next === null) continue;
     told = next;
     times.push(at);
@@ -64,17 +64,19 @@ test.each<[what: string, report: Partial<StateReport>, unchangedSince: number]>(
   ['it has been like that for a minute', { subState: 'other' }, -60_000],
 ])('published at once although the unit flaps: %s', (_, change, unchangedSince) => {
   const now = 0;
-  expect(allowPublish(spent, { ...flaps, ...change }, { now, unchangedSince })).not.toBeNull();
   expect(
-    allowPublish(spent, { ...flaps, subState: 'other' }, { now, unchangedSince: 0 }),
+    rateLimitStateWrite(spent, { ...flaps, ...change }, { now, unchangedSince }),
+  ).not.toBeNull();
+  expect(
+    rateLimitStateWrite(spent, { ...flaps, subState: 'other' }, { now, unchangedSince: 0 }),
   ).toBeNull();
 });
 
 test('the begin and the end of flapping are published at once', () => {
   const { credit } = spent;
   const sight = { now: 0, unchangedSince: 0 };
-  expect(allowPublish({ report: up, credit }, flaps, sight)).not.toBeNull();
-  expect(allowPublish({ report: flaps, credit }, up, sight)).not.toBeNull();
+  expect(rateLimitStateWrite({ report: up, credit }, flaps, sight)).not.toBeNull();
+  expect(rateLimitStateWrite({ report: flaps, credit }, up, sight)).not.toBeNull();
 });
 
 test('there are never more writes than a burst and one a second', () => {

@@ -1,6 +1,6 @@
 import { drainingSubState, isServing } from '@muster/core';
 import type { StateReport } from '@muster/core';
-import { sameDownload } from '../decide/states.ts';
+import { isSameDownload } from '../decide/states.ts';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
 export interface PublishedState {
@@ -33,7 +33,7 @@ const lastingMs = 60_000;
  * @param unchangedSince - when the report last changed, in ms on the boot clock
  * @returns what to remember after the write, or null if the write has to wait
  */
-export function allowPublish(
+export function rateLimitStateWrite(
   published: PublishedState | undefined,
   report: StateReport,
   { now, unchangedSince }: { readonly now: number; readonly unchangedSince: number },
@@ -86,7 +86,7 @@ function isAwaited(published: StateReport, report: StateReport): boolean {
     published.timer?.stamp !== report.timer?.stamp ||
     published.kept?.acceptedAt !== report.kept?.acceptedAt ||
     (published.subState === drainingSubState) !== (report.subState === drainingSubState) ||
-    !sameDownload(published, report) ||
+    !isSameDownload(published, report) ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||
     (report.activeState === 'failed' && published.activeState !== 'failed') ||

@@ -2,7 +2,7 @@
  * Restarts of one unit that nobody requested. A unit with at least 5 of them within 10 minutes is
  * flapping. Times are boot-clock ms.
  */
-export interface Flaps {
+export interface RestartHistory {
   /** The last value read from systemd's restart counter, or null if it was never read. */
   readonly counted: number | null;
   readonly readAt: number;
@@ -15,31 +15,44 @@ const minFlappingRestarts = 5;
 /** How often systemd's counter is read for a unit that is flapping already. */
 const readCounterEveryMs = 10_000;
 
-export const noFlaps: Flaps = { counted: null, readAt: -Infinity, recent: [] };
+export const emptyRestartHistory: RestartHistory = { counted: null, readAt: -Infinity, recent: [] };
 
 /** Records a reading of systemd's restart counter, which each requested start resets to 0. */
-export function recordCounter(flaps: Flaps, counted: number, now: number): Flaps {
+export function recordRestartCounter(
+  flaps: RestartHistory,
+  counted: number,
+  now: number,
+): RestartHistory {
   const before = flaps.counted ?? Math.max(0, counted - 1);
   const restarts = counted >= before ? counted - before : counted;
   return { ...recordRestarts(flaps, restarts, now), counted, readAt: now };
 }
 
 /** Adds restarts to the history. The agent calls it for its own, which systemd does not count. */
-export function recordRestarts(flaps: Flaps, restarts: number, now: number): Flaps {
+export function recordRestarts(
+  flaps: RestartHistory,
+  restarts: number,
+  now: number,
+): RestartHistory {
   const recent = flaps.recent.filter(({ at }) => now - at < windowMs);
   return { ...flaps, recent: restarts === 0 ? recent : [...recent, { at: now, restarts }] };
 }
 
 /** Returns the number of restarts in the last 10 minutes, or null if the unit is not flapping. */
-export function flapping(flaps: Flaps | undefined, now: number): number | null {
+export function flappingRestartCount(
+  flaps: RestartHistory | undefined,
+  now: number,
+): number | null {
   let sum = 0;
   for (const { at, restarts } of flaps?.recent ?? []) if (now - at < windowMs) sum += restarts;
   return sum >= minFlappingRestarts ? sum : null;
 }
 
 /** Returns whether systemd's counter has to be read now. */
-export function isCounterDue(flaps: Flaps | undefined, now: number): boolean {
+export function shouldReadRestartCounter(flaps: RestartHistory | undefined, now: number): boolean {
   return (
-    flaps === undefined || flapping(flaps, now) === null || now - flaps.readAt >= readCounterEveryMs
+    flaps === undefined ||
+    flappingRestartCount(flaps, now) === null ||
+    now - flaps.readAt >= readCounterEveryMs
   );
 }

@@ -2,12 +2,18 @@ import { isActive, sameTimer, waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
 import type { Download } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
-import type { HealthEvents, UnitHealth } from '../checks/unit-health.ts';
-import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
-import type { HealthFields, Problem } from '../decide/states.ts';
+import type { HealthEvents, UnitHealthMonitor } from '../checks/unit-health.ts';
+import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
+import type { AssignmentProblem, HealthFields } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
-import type { Flaps } from './flaps.ts';
+import {
+  emptyRestartHistory,
+  flappingRestartCount,
+  recordRestartCounter,
+  recordRestarts,
+  shouldReadRestartCounter,
+} from './flaps.ts';
+import type { RestartHistory } from './flaps.ts';
 import { TimerStates } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
@@ -18,7 +24,7 @@ export interface PassEvents extends HealthEvents {
   readonly isBusy: boolean;
   /** The inputs are only some of the units. The states of the others stay as they are. */
   readonly isPartial: boolean;
-  readonly problems: ReadonlyMap<string, Problem>;
+  readonly problems: ReadonlyMap<string, AssignmentProblem>;
   /** The image or the files that each unit is downloading. */
   readonly downloads: ReadonlyMap<string, Download>;
   /** Units whose checkpoint could not be written, and why. */
@@ -28,7 +34,7 @@ export interface PassEvents extends HealthEvents {
   readonly unreadable: ReadonlySet<string>;
 }
 
-export interface Observed {
+export interface ObservedUnitState {
   readonly report: StateReport;
   /** When the report last changed, in ms on the boot clock. */
   readonly unchangedSince: number;
@@ -51,19 +57,19 @@ const lookEveryMs = 500;
 /** The current states of this machine's units. `Publisher` decides when to write them to etcd. */
 export class ObservedStates {
   readonly #options: Options;
-  readonly #flaps = new Map<string, Flaps>();
-  readonly #health: UnitHealth;
+  readonly #flaps = new Map<string, RestartHistory>();
+  readonly #health: UnitHealthMonitor;
   readonly #timers: TimerStates;
-  #states = new Map<string, Observed>();
+  #states = new Map<string, ObservedUnitState>();
   #lookedAt = -Infinity;
 
-  constructor(options: Options, health: UnitHealth) {
+  constructor(options: Options, health: UnitHealthMonitor) {
     this.#health = health;
     this.#timers = new TimerStates(options);
     this.#options = options;
   }
 
-  get states(): ReadonlyMap<string, Observed> {
+  get states(): ReadonlyMap<string, ObservedUnitState> {
     return this.#states;
   }
 
@@ -97,7 +103,7 @@ export class ObservedStates {
       const { unit } = input;
       if (!unit.endsWith('.service') || (input.checkpoint === null && input.loaded === null))
         continue;
-      healths.set(unit, await this.#health.look(input, runs.get(unit) ?? null, events));
+      healths.set(unit, await this.#health.observe(input, runs.get(unit) ?? null, events));
       const lost = problems.has(unit) ? null : await this.#health.lostFiles(input, events);
       if (lost !== null) problems.set(unit, lost);
     }
@@ -108,7 +114,7 @@ export class ObservedStates {
         ...map.keys(),
       ]),
     );
-    const states = events.isPartial ? this.#states : new Map<string, Observed>();
+    const states = events.isPartial ? this.#states : new Map<string, ObservedUnitState>();
     for (const input of inputs) {
       const { unit, checkpoint } = input;
       const before = this.#states.get(unit) ?? null;
@@ -118,7 +124,7 @@ export class ObservedStates {
       const isUnchanged =
         before?.input === input &&
         !runs.has(unit) &&
-        sameHealth(before.report, health) &&
+        isSameHealth(before.report, health) &&
         sameTimer(before.report.timer, timer);
       if (isPlain && isUnchanged && before.isPlain) {
         states.set(unit, before);
@@ -129,7 +135,7 @@ export class ObservedStates {
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
       const download = events.downloads.get(unit);
       if (isNew && download === undefined && input.assignment?.role !== 'released') continue;
-      const derived = deriveState(input, {
+      const derived = deriveUnitState(input, {
         bootId: this.#options.bootId,
         now: this.#options.clock.now(),
         run: runs.get(unit) ?? null,
@@ -139,11 +145,11 @@ export class ObservedStates {
         // A job that an earlier musterd has requested may still be queued.
         awaitsJob:
           events.awaited.has(unit) || (checkpoint?.jobResult === null && input.loaded?.job != null),
-        flapping: flapping(this.#flaps.get(unit), now),
+        flapping: flappingRestartCount(this.#flaps.get(unit), now),
         previous: before?.report ?? null,
       });
       const report = Object.assign(derived, health, timer && { timer });
-      const isSame = before !== null && sameReport(before.report, report);
+      const isSame = before !== null && isSameReport(before.report, report);
       states.set(unit, {
         report,
         unchangedSince: isSame ? before.unchangedSince : now,
@@ -186,7 +192,7 @@ export class ObservedStates {
       const { unit, loaded } = input;
       if (loaded === null) return false;
       const isWaiting = waitsForRestart(loaded.subState);
-      if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return true;
+      if (isWaiting && shouldReadRestartCounter(this.#flaps.get(unit), now)) return true;
       if (loaded.activeState === 'activating') return false;
       if (isActive(loaded) && this.#health.hasCheck(input)) return true;
       const previous = this.#states.get(unit)?.report;
@@ -208,7 +214,7 @@ export class ObservedStates {
     const candidates = inputs.filter(({ unit, loaded }) => {
       if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;
       if (!unit.endsWith('.service') || events.ended.has(unit)) return false;
-      if (!isCounterDue(this.#flaps.get(unit), now)) return false;
+      if (!shouldReadRestartCounter(this.#flaps.get(unit), now)) return false;
       if (waitsForRestart(loaded.subState)) return true;
       const previousId = this.#states.get(unit)?.report.invocationId ?? null;
       const presentId = runs.get(unit)?.invocationId ?? null;
@@ -217,10 +223,13 @@ export class ObservedStates {
     const names = candidates.map(({ unit }) => unit);
     const counts = names.length === 0 ? new Map() : await this.#options.systemd.restarts(names);
     for (const [unit, counted] of counts) {
-      this.#flaps.set(unit, recordCounter(this.#flaps.get(unit) ?? noFlaps, counted, now));
+      this.#flaps.set(
+        unit,
+        recordRestartCounter(this.#flaps.get(unit) ?? emptyRestartHistory, counted, now),
+      );
     }
     for (const unit of events.healed) {
-      this.#flaps.set(unit, recordRestarts(this.#flaps.get(unit) ?? noFlaps, 1, now));
+      this.#flaps.set(unit, recordRestarts(this.#flaps.get(unit) ?? emptyRestartHistory, 1, now));
     }
   }
 

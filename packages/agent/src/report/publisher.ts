@@ -1,12 +1,12 @@
 import { drainingSubState, isActive, withTimeout } from '@muster/core';
 import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
 import type { OwnAddresses } from '../act/own-addresses.ts';
-import type { UnitHealth } from '../checks/unit-health.ts';
-import { sameReport } from '../decide/states.ts';
+import type { UnitHealthMonitor } from '../checks/unit-health.ts';
+import { isSameReport } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { allowPublish } from './damping.ts';
+import { rateLimitStateWrite } from './damping.ts';
 import type { PublishedState } from './damping.ts';
-import type { Observed, ObservedStates, PassEvents } from './observed-states.ts';
+import type { ObservedStates, ObservedUnitState, PassEvents } from './observed-states.ts';
 
 export interface PublisherOptions {
   readonly registry: AgentRegistry;
@@ -34,9 +34,9 @@ export class Publisher {
   /** Units with a state in etcd from an earlier musterd. They may have left this machine. */
   #leftover = new Set<string>();
   readonly #observed: ObservedStates;
-  readonly #health: UnitHealth;
+  readonly #health: UnitHealthMonitor;
 
-  constructor(options: PublisherOptions, observed: ObservedStates, health: UnitHealth) {
+  constructor(options: PublisherOptions, observed: ObservedStates, health: UnitHealthMonitor) {
     this.#options = options;
     this.#health = health;
     this.#observed = observed;
@@ -120,7 +120,7 @@ export class Publisher {
       const { unchangedSince } = observed;
       const published = this.#published.get(unit);
       const report = this.#reportOf(observed, published?.report);
-      if (published !== undefined && sameReport(published.report, report)) continue;
+      if (published !== undefined && isSameReport(published.report, report)) continue;
       const requestedAt = events.awaited.get(unit)?.since;
       const isYoung = requestedAt !== undefined && now - requestedAt < youngJobMs;
       // An announced stop may wait in systemd's queue, and the unit is active meanwhile.
@@ -131,7 +131,7 @@ export class Publisher {
       const next =
         isYoung || isQueued || this.#health.isUnknown(observed.input)
           ? null
-          : allowPublish(published, report, { now, unchangedSince });
+          : rateLimitStateWrite(published, report, { now, unchangedSince });
       if (next === null) delayed += 1;
       else changes.set(unit, next);
     }
@@ -143,7 +143,7 @@ export class Publisher {
   }
 
   /** A copy that waits for its clients to leave is reported as stopping, although it is active. */
-  #reportOf({ report, input }: Observed, published: StateReport | undefined): StateReport {
+  #reportOf({ report, input }: ObservedUnitState, published: StateReport | undefined): StateReport {
     if (input.checkpoint?.leavesUntil === undefined || !isActive(report)) return report;
     const { check: _check, ...rest } = report;
     const hasBegun = published?.activeState === 'deactivating';

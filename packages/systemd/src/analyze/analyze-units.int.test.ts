@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { analyzeUnits, lintKey } from './analyze-units.ts';
+import { analyzeUnits, lintCacheKey } from './analyze-units.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -78,13 +78,13 @@ test('instances of one template share their findings', async () => {
 });
 
 test('services with the same text share their findings, unless the text depends on the name', async () => {
-  expect(lintKey('a.service', service)).toBe(lintKey('b.service', service));
+  expect(lintCacheKey('a.service', service)).toBe(lintCacheKey('b.service', service));
   const text = `${service}Nope=1\n`;
   const found = await analyze({ 'a.service': text, 'b.service': text });
   expect([...found.keys()]).toEqual(['a.service', 'b.service']);
   for (const dependent of ['After=a.service\n', 'Documentation=man:%N\n']) {
     const other = `[Unit]\n${dependent}${service}`;
-    expect(lintKey('a.service', other)).not.toBe(lintKey('b.service', other));
+    expect(lintCacheKey('a.service', other)).not.toBe(lintCacheKey('b.service', other));
   }
 });
 

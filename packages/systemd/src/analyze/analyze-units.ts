@@ -38,7 +38,7 @@ const analyzeEnvironment = {
 };
 
 /** Removes the temporary directories of a process that was killed. */
-export async function removeLeftovers(directory: string): Promise<void> {
+export async function removeStaleLintDirectories(directory: string): Promise<void> {
   const names = (await readdir(directory)).filter((name) => name.startsWith(prefix));
   await Promise.all(names.map((name) => rm(join(directory, name), { recursive: true })));
 }
@@ -60,7 +60,7 @@ export async function analyzeUnits(
   const found = new Map<string, readonly SystemdFinding[]>();
   const valid = [...files].filter(([unit]) => checkUnitName(unit) === null);
   // Only the first file of each group is checked, and its findings apply to the others.
-  const groups = [...groupBy(valid, ([unit, text]) => lintKey(unit, text)).values()];
+  const groups = [...groupBy(valid, ([unit, text]) => lintCacheKey(unit, text)).values()];
   for (let at = 0; at < groups.length; at += filesPerRun) {
     const part = groups.slice(at, at + filesPerRun);
     const findings = await analyzeOnce(new Map(part.map(([first]) => first)), options);
@@ -76,7 +76,7 @@ export async function analyzeUnits(
  * Returns a key that is equal for units for which `systemd-analyze` finds the same: instances of a
  * template with the same text, and services with the same text if it does not depend on the name.
  */
-export function lintKey(unit: string, text: string): string {
+export function lintCacheKey(unit: string, text: string): string {
   const isNameless = unit.endsWith('.service') && !text.includes('%') && !text.includes(unit);
   return `${templateOf(unit) ?? (isNameless ? '.service' : unit)}\n${text}`;
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Log, SystemdFinding, UnitLinter } from '@muster/core';
-import { analyzeUnits, lintKey, removeLeftovers } from './analyze-units.ts';
+import { analyzeUnits, lintCacheKey, removeStaleLintDirectories } from './analyze-units.ts';
 import type { AnalyzeOptions } from './analyze-units.ts';
 
 interface Options extends AnalyzeOptions {
@@ -28,7 +28,7 @@ export class QueuedLinter implements UnitLinter {
   constructor(options: Options) {
     this.#options = options;
     // An error is ignored here, because the first run then fails as well and logs it.
-    this.#current = removeLeftovers(options.directory).catch(() => undefined);
+    this.#current = removeStaleLintDirectories(options.directory).catch(() => undefined);
   }
 
   async lint(
@@ -71,5 +71,5 @@ export class QueuedLinter implements UnitLinter {
 }
 
 function keyOf(unit: string, text: string): string {
-  return createHash('sha1').update(lintKey(unit, text)).digest('base64');
+  return createHash('sha1').update(lintCacheKey(unit, text)).digest('base64');
 }

@@ -9,19 +9,19 @@ import {
   withTimeout,
 } from '@muster/core';
 import type { Clock, Log, ProcessExit } from '@muster/core';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { ReconnectingBus } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
-import { jobRemovedMatch, ManagerCalls } from '../dbus/manager-calls.ts';
-import { checkPrefix } from '../dbus/unit-names.ts';
-import { exitOf, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
+import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { addPortFile } from '../files/port-files.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { receiveOutput } from './command-output.ts';
-import { copyName, deriveCopy } from './service-copy.ts';
-import type { Original } from './service-copy.ts';
+import { listenForCommandOutput } from './command-output.ts';
+import { derivedServiceName, deriveService } from './service-copy.ts';
+import type { OriginalService } from './service-copy.ts';
 
 export interface CheckCommandOptions {
   readonly manager: ManagerKind;
@@ -70,7 +70,7 @@ export class CheckCommands {
   /** The callback that waits for the start job of each oneshot service. */
   readonly #waiting = new Map<string, (outcome: JobOutcome) => void>();
   /** The D-Bus connection, which is null until the first command runs. */
-  #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
+  #link: { readonly bus: ReconnectingBus; readonly calls: ManagerCalls } | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -82,7 +82,9 @@ export class CheckCommands {
   removeLeftovers(): void {
     this.#remove(this.#socketDirectory);
     try {
-      const names = readdirSync(this.#unitDirectory).filter((name) => name.startsWith(checkPrefix));
+      const names = readdirSync(this.#unitDirectory).filter((name) =>
+        name.startsWith(checkUnitPrefix),
+      );
       for (const name of names) this.#remove(join(this.#unitDirectory, name));
     } catch (err) {
       this.#options.log.debug({ err }, 'cannot look for old files of checks');
@@ -102,7 +104,7 @@ export class CheckCommands {
     const copy = this.#copyFor(request.unit, signal);
     await this.#write(copy, request, signal);
     mkdirSync(this.#socketDirectory, { recursive: true, mode: 0o700 });
-    const output = await receiveOutput(copy.socket);
+    const output = await listenForCommandOutput(copy.socket);
     const end = this.#start(copy.name, request.timeoutMs, signal);
     await Promise.allSettled([end]);
     // A failure is harmless, because systemd drops the reference when the connection closes.
@@ -150,7 +152,7 @@ export class CheckCommands {
         this.#connect().property(name, serviceInterface, property),
       ),
     );
-    const exit = exitOf(Number(code), Number(status));
+    const exit = toProcessExit(Number(code), Number(status));
     if (exit !== null) return { type: 'exited', exit };
     if (result !== 'success') return { type: 'refused', reason: asString(result) };
     throw new SystemdUnavailableError('systemd has not run the command');
@@ -160,7 +162,7 @@ export class CheckCommands {
     const known = this.#copies.get(signal);
     if (known !== undefined) return known;
     const id = randomBytes(4).toString('hex');
-    const name = copyName(unit, checkPrefix + id);
+    const name = derivedServiceName(unit, checkUnitPrefix + id);
     const copy = { name, socket: join(this.#socketDirectory, id), written: null };
     this.#copies.set(signal, copy);
     signal.addEventListener('abort', () => this.#remove(join(this.#unitDirectory, name)));
@@ -178,7 +180,7 @@ export class CheckCommands {
     const original = { unit, file, user, slice };
     const limitMs = timeoutMs + graceMs;
     const path = join(this.#unitDirectory, copy.name);
-    const service = checkService(original, { command, output: copy.socket, limitMs });
+    const service = checkServiceText(original, { command, output: copy.socket, limitMs });
     replaceFile(path, service, { temporary: `${path}.tmp`, mode: 0o644 });
     copy.written = request;
   }
@@ -195,9 +197,9 @@ export class CheckCommands {
     if (this.#link !== null) return this.#link.calls;
     const { manager, env, clock, log } = this.#options;
 
-    const bus = new MessageBusLink({
+    const bus = new ReconnectingBus({
       address: defaultBusAddress(manager, env),
-      matches: [jobRemovedMatch],
+      matches: [jobRemovedMatchRule],
       clock,
       log,
       onSignal: ({ member, body: [, , unit] }) => {
@@ -229,8 +231,8 @@ const anyEnd = [
  * succeeds however the command ends, so that the host does not count as degraded. The prefix `-`
  * would do that too, but it turns a missing program into the status 0. Pure.
  */
-function checkService(
-  original: Original,
+function checkServiceText(
+  original: OriginalService,
   { command, output, limitMs }: CheckCommand,
 ): string {
   // Of several commands, systemd has to stop at the first one that fails.
@@ -257,5 +259,5 @@ function checkService(
   const added = Object.entries(sections).flatMap(([section, options]) =>
     Object.entries(options).map(([name, value]) => ({ section, name, value })),
   );
-  return serializeUnitFile(deriveCopy(original, added));
+  return serializeUnitFile(deriveService(original, added));
 }

@@ -13,7 +13,7 @@ export interface CommandOutput {
 }
 
 /** Opens a Unix socket for a command's output. With a file, a noisy command could fill /run. */
-export async function receiveOutput(path: string): Promise<CommandOutput> {
+export async function listenForCommandOutput(path: string): Promise<CommandOutput> {
   const sockets = new Set<Socket>();
   let first = Buffer.alloc(0);
   const server = createServer((socket) => {

@@ -1,9 +1,9 @@
 import { parseUnitFile } from '@muster/core';
-import { copyName, deriveCopy } from './service-copy.ts';
+import { derivedServiceName, deriveService } from './service-copy.ts';
 
 function linesOfCopy(unit: string, ...lines: string[]): string[] {
   const file = parseUnitFile(`[Unit]\nRequires=db.service\n[Service]\n${lines.join('\n')}\n`);
-  const { options } = deriveCopy({ unit, file, user: 'web', slice: '' }, []);
+  const { options } = deriveService({ unit, file, user: 'web', slice: '' }, []);
   return options.map(({ name, value }) => `${name}=${value}`);
 }
 
@@ -38,7 +38,7 @@ test.each([
   ['my-web@1.service', 'x@1.service', 'my-web@%i.service my-web@%i my-web my/web web %f %%n %d'],
   ['my-web.service', 'x.service', 'my-web.service my-web my-web my/web web /my/web %%n %d'],
 ])('specifiers stand for %s', (unit, name, value) => {
-  expect(copyName(unit, 'x')).toBe(name);
+  expect(derivedServiceName(unit, 'x')).toBe(name);
   expect(linesOfCopy(unit, 'Environment=%n %N %p %P %j %f %%n %d')).toContain(
     `Environment=${value}`,
   );

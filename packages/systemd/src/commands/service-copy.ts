@@ -3,7 +3,7 @@ import type { UnitFile, UnitOption } from '@muster/core';
 import { unescapedName } from '@muster/core/files';
 
 /** A service from which a temporary one is derived, with the user and slice it really has. */
-export interface Original {
+export interface OriginalService {
   readonly unit: string;
   readonly file: UnitFile;
   /** systemd's property `User`, which may come from a drop-in or from `DynamicUser=yes`. */
@@ -26,7 +26,7 @@ const ownOptions = new RegExp(
  * Returns the name of a derived service. It keeps the instance, so that `%i` stays the same.
  * @param prefix - has to differ from that of every other unit
  */
-export function copyName(unit: string, prefix: string): string {
+export function derivedServiceName(unit: string, prefix: string): string {
   const { instance } = parseUnitName(unit);
   return `${prefix}${instance === null ? '' : `@${instance}`}.service`;
 }
@@ -37,7 +37,7 @@ export function copyName(unit: string, prefix: string): string {
  * @param added - the options of the copy itself, such as `ExecStart=`. Their specifiers also stand
  *   for the original.
  */
-export function deriveCopy(original: Original, added: readonly UnitOption[]): UnitFile {
+export function deriveService(original: OriginalService, added: readonly UnitOption[]): UnitFile {
   const { unit, file, user, slice } = original;
   const service = (name: string, value: string): UnitOption => ({
     section: 'Service',
@@ -67,7 +67,7 @@ export function deriveCopy(original: Original, added: readonly UnitOption[]): Un
     ...(slice === '' || isConfined ? [] : [service('Slice', slice)]),
     ...added,
   ];
-  return { options: options.map((o) => ({ ...o, value: withNamesOf(unit, o.value) })) };
+  return { options: options.map((o) => ({ ...o, value: expandNameSpecifiers(unit, o.value) })) };
 }
 
 function isYes(value: string | null): boolean {
@@ -83,7 +83,7 @@ function runtimeDirectories(options: readonly UnitOption[]): string[] {
 }
 
 /** Expands name specifiers such as `%n` as systemd would for `unit`. @see systemd.unit(5) */
-export function withNamesOf(unit: string, value: string): string {
+export function expandNameSpecifiers(unit: string, value: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const stem = instance === null ? prefix : `${prefix}@%i`;
   const last = prefix.slice(prefix.lastIndexOf('-') + 1);

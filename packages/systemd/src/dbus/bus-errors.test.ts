@@ -1,5 +1,5 @@
 import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
-import { busError, isNoSuchUnit } from './bus-errors.ts';
+import { isNoSuchUnit, translateBusError } from './bus-errors.ts';
 
 test.each([
   'org.freedesktop.DBus.Error.NoReply',
@@ -7,19 +7,22 @@ test.each([
   'org.freedesktop.DBus.Error.ServiceUnknown',
   'org.freedesktop.DBus.Error.Spawn.ExecFailed',
 ])('%s counts as a missing answer', (name) => {
-  expect(busError('StartUnit a.service', { name, text: 'gone.' })).toEqual(
+  expect(translateBusError('StartUnit a.service', { name, text: 'gone.' })).toEqual(
     new SystemdUnavailableError('systemd did not answer StartUnit a.service: gone'),
   );
 });
 
 test('any other error is a refusal that names the call', () => {
   const name = 'org.freedesktop.systemd1.NoSuchUnit';
-  const error = busError('StartUnit a.service', { name, text: 'Unit a.service not found.' });
+  const error = translateBusError('StartUnit a.service', {
+    name,
+    text: 'Unit a.service not found.',
+  });
   expect(error).toBeInstanceOf(SystemdRefusedError);
   expect(error).toMatchObject({
     dbusName: name,
     message: 'systemd refused StartUnit a.service: Unit a.service not found',
   });
   expect(isNoSuchUnit(error)).toBe(true);
-  expect(isNoSuchUnit(busError('x', { name: 'org.example.Other', text: '' }))).toBe(false);
+  expect(isNoSuchUnit(translateBusError('x', { name: 'org.example.Other', text: '' }))).toBe(false);
 });

@@ -17,7 +17,7 @@ const unavailable = new Set(
 );
 
 /** Converts a D-Bus error. `what` describes the call, such as `StartUnit a.service`. */
-export function busError(
+export function translateBusError(
   what: string,
   error: { readonly name: string; readonly text: string },
 ): SystemdRefusedError | SystemdUnavailableError {

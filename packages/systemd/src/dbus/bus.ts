@@ -31,7 +31,7 @@ const maxPauseMs = 5_000;
  * A D-Bus client that reconnects with backoff when the connection is lost. It never retries a call:
  * if the connection breaks, the call fails, and may or may not have been carried out.
  */
-export class MessageBusLink {
+export class ReconnectingBus {
   readonly #options: BusOptions;
   readonly #closing = new AbortController();
   #connection: Promise<BusConnection>;

@@ -3,7 +3,7 @@ import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
 import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
 import fc from 'fast-check';
 import { CallEncoder } from './call-encoder.ts';
-import { UnitRows } from './unit-rows.ts';
+import { UnitListDecoder } from './unit-rows.ts';
 
 const text = fc.string({ unit: 'binary' }).filter((each) => !each.includes('\0'));
 const runs = { seed: 1, numRuns: 200 };
@@ -37,7 +37,7 @@ test('calls have the same bytes as with dbus-next alone', () => {
 });
 
 test('each list of units is read as it was sent, whatever the one before was', () => {
-  const rows = new UnitRows();
+  const rows = new UnitListDecoder();
   const unit = fc.record({
     name: fc.constantFrom('a.service', 'ab.service', 'a\\x2db.mount'),
     loadState: fc.constantFrom('loaded', 'masked'),
@@ -71,5 +71,5 @@ test('each list of units is read as it was sent, whatever the one before was', (
 
 test('a list that dbus-next has decoded by itself is an error, also an empty one', () => {
   for (const list of [[], [['a.service']]])
-    expect(() => new UnitRows().decode([list])).toThrow('this version of dbus-next');
+    expect(() => new UnitListDecoder().decode([list])).toThrow('this version of dbus-next');
 });

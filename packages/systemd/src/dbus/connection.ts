@@ -5,7 +5,7 @@ import { isNativeError } from 'node:util/types';
 import { SystemdUnavailableError } from '@muster/core';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
-import { busError } from './bus-errors.ts';
+import { translateBusError } from './bus-errors.ts';
 import { CallEncoder } from './call-encoder.ts';
 
 export interface BusCall {
@@ -196,7 +196,8 @@ export class BusConnection {
   }
 
   #translate(what: string, error: unknown): unknown {
-    if (error instanceof DBusError) return busError(what, { name: error.type, text: error.text });
+    if (error instanceof DBusError)
+      return translateBusError(what, { name: error.type, text: error.text });
     if (this.#stream.writable) return error;
     this.#fail(`the connection is closed: ${text(error)}`);
     return this.#failure;

@@ -1,17 +1,17 @@
-import type { MessageBusLink } from './bus.ts';
+import type { ReconnectingBus } from './bus.ts';
 import { Semaphore } from './semaphore.ts';
-import { unitPath } from './unit-names.ts';
+import { unitObjectPath } from './unit-names.ts';
 
 const service = 'org.freedesktop.systemd1';
 const managerPath = '/org/freedesktop/systemd1';
 const managerInterface = `${service}.Manager`;
 const manager = { destination: service, path: managerPath, interface: managerInterface };
 
-export const jobRemovedMatch = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
+export const jobRemovedMatchRule = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
 
 /** The match rules for the signals that a job has ended, and that systemd has reconnected. */
-export const managerMatches = [
-  jobRemovedMatch,
+export const managerSignalMatchRules = [
+  jobRemovedMatchRule,
   `type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='${service}'`,
 ];
 
@@ -23,10 +23,10 @@ const maxParallelCalls = 100;
 
 /** Calls the D-Bus methods of systemd's manager, and limits how many run in parallel. */
 export class ManagerCalls {
-  readonly #bus: MessageBusLink;
+  readonly #bus: ReconnectingBus;
   readonly #calls = new Semaphore({ maxPermits: maxParallelCalls });
 
-  constructor(bus: MessageBusLink) {
+  constructor(bus: ReconnectingBus) {
     this.#bus = bus;
   }
 
@@ -53,7 +53,7 @@ export class ManagerCalls {
   }
 
   property(unit: string, from: string, name: string): Promise<unknown> {
-    return this.#calls.run(() => this.#get(unitPath(unit), from, name));
+    return this.#calls.run(() => this.#get(unitObjectPath(unit), from, name));
   }
 
   managerProperty(name: string): Promise<unknown> {

@@ -1,4 +1,4 @@
-import { resultInterface, templateOf, unitPath } from './unit-names.ts';
+import { busInterfaceWithResult, templateOf, unitObjectPath } from './unit-names.ts';
 
 test.each([
   ['a.service', 'a_2eservice'],
@@ -7,7 +7,7 @@ test.each([
   ['dev-a\\x2db.mount', 'dev_2da_5cx2db_2emount'],
   ['ä.service', '_c3_a4_2eservice'],
 ])('%s has the path that sd_bus_path_encode gives it', (name, encoded) => {
-  expect(unitPath(name)).toBe(`/org/freedesktop/systemd1/unit/${encoded}`);
+  expect(unitObjectPath(name)).toBe(`/org/freedesktop/systemd1/unit/${encoded}`);
 });
 
 test.each([
@@ -25,5 +25,5 @@ test.each([
   ['a.automount', 'org.freedesktop.systemd1.Automount'],
   ['a.target', null],
 ])('%s has its Result in %s', (name, expected) => {
-  expect(resultInterface(name)).toBe(expected);
+  expect(busInterfaceWithResult(name)).toBe(expected);
 });

@@ -1,11 +1,11 @@
 /** The name prefix of the oneshot services that run the commands of health checks. */
-export const checkPrefix = 'muster-check-';
+export const checkUnitPrefix = 'muster-check-';
 
 /** The name prefix of the units that `musterctl run` creates. */
-export const runPrefix = 'muster-run-';
+export const runUnitPrefix = 'muster-run-';
 
 /** Returns the D-Bus object path of a unit. @see sd_bus_path_encode(3) */
-export function unitPath(name: string): string {
+export function unitObjectPath(name: string): string {
   const bytes = [...Buffer.from(name)];
   const encoded = bytes.map((byte, index) => {
     const char = String.fromCharCode(byte);
@@ -29,7 +29,7 @@ export function templateOf(name: string): string | null {
 }
 
 /** Returns the D-Bus interface that has the unit's `Result`, or null if its type has none. */
-export function resultInterface(name: string): string | null {
+export function busInterfaceWithResult(name: string): string | null {
   const type = unitType(name);
   if (!withResult.has(type)) return null;
   return `org.freedesktop.systemd1.${type.slice(0, 1).toUpperCase()}${type.slice(1)}`;

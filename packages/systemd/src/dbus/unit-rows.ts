@@ -9,7 +9,7 @@ const { read } = DBusBuffer.prototype;
 
 // Patch dbus-next so that it does not decode a list of units, but returns its reader as the only
 // field of the only row. This affects all connections, so the response of every ListUnits… method
-// has to go through `UnitRows`.
+// has to go through `UnitListDecoder`.
 DBusBuffer.prototype.read = function (signature) {
   return signature === listSignature ? [[[this]]] : read.call(this, signature);
 };
@@ -23,7 +23,7 @@ export interface UnitRow {
 }
 
 /** Decodes responses of ListUnits. A row that has not changed is the same object as last time. */
-export class UnitRows {
+export class UnitListDecoder {
   #known = new Map<string, UnitRow>();
 
   decode([list]: readonly unknown[]): readonly UnitRow[] {

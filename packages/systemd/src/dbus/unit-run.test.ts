@@ -1,8 +1,8 @@
-import { readRun, wasStartLimitHit } from './unit-run.ts';
-import type { ServiceEnd } from './unit-run.ts';
+import { readUnitRun, wasStartLimitHit } from './unit-run.ts';
+import type { ServiceExitProperties } from './unit-run.ts';
 
 /** The service failed for the sixth time. 100 ms later systemd refused to start it again. */
-const refused: ServiceEnd = {
+const refused: ServiceExitProperties = {
   ActiveState: 'failed',
   ExecMainCode: 1,
   ExecMainStatus: 1,
@@ -13,7 +13,7 @@ const refused: ServiceEnd = {
   InactiveEnterTimestampMonotonic: 1_100_500,
 };
 
-test.each<[what: string, end: Partial<ServiceEnd>, expected: boolean]>([
+test.each<[what: string, end: Partial<ServiceExitProperties>, expected: boolean]>([
   ['refused after the delay', {}, true],
   [
     'the delay began before the end was noted',
@@ -38,6 +38,6 @@ test('an infinite restart delay does not count as the start limit', async () => 
     // The connection converts `infinity` to null.
     RestartUSec: null,
   };
-  const run = await readRun('a.service', async (_, property) => said[property]);
+  const run = await readUnitRun('a.service', async (_, property) => said[property]);
   expect(run).toMatchObject({ result: 'exit-code' });
 });

@@ -1,6 +1,6 @@
 import type { ProcessExit, UnitRun } from '@muster/core';
 import { asArray, asString } from './dbus-values.ts';
-import { resultInterface } from './unit-names.ts';
+import { busInterfaceWithResult } from './unit-names.ts';
 
 export const unitInterface = 'org.freedesktop.systemd1.Unit';
 export const serviceInterface = 'org.freedesktop.systemd1.Service';
@@ -9,8 +9,8 @@ export const serviceInterface = 'org.freedesktop.systemd1.Service';
 type ReadProperty = (from: string, property: string) => Promise<unknown>;
 
 /** Reads how the current or last run of a unit went. After a success it needs two properties. */
-export async function readRun(name: string, read: ReadProperty): Promise<UnitRun> {
-  const withResult = resultInterface(name);
+export async function readUnitRun(name: string, read: ReadProperty): Promise<UnitRun> {
+  const withResult = busInterfaceWithResult(name);
   const [invocation, answer] = await Promise.all([
     read(unitInterface, 'InvocationID'),
     withResult === null ? null : read(withResult, 'Result'),
@@ -26,7 +26,7 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
     failedCommand('ExecStartPre', read),
     failedCommand('ExecStartPost', read),
   ]);
-  const main = exitOf(end.ExecMainCode, end.ExecMainStatus);
+  const main = toProcessExit(end.ExecMainCode, end.ExecMainStatus);
   const command = before ?? after;
   // A failed start command ends the main process, and vice versa, so blame the earlier failure.
   const isCause =
@@ -39,7 +39,7 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
   };
 }
 
-/** Returns the first command of an option that has failed, and when, in µs of the monotonic clock. */
+/** Returns an option's first failed command and its exit time, in µs of the monotonic clock. */
 async function failedCommand(
   option: string,
   read: ReadProperty,
@@ -47,7 +47,7 @@ async function failedCommand(
   for (const command of asArray(await read(serviceInterface, option))) {
     // The fields are those of `ExecStart` in org.freedesktop.systemd1(5).
     const [, , mayFail, , , , at, , code, status] = asArray(command);
-    const exit = exitOf(Number(code), Number(status));
+    const exit = toProcessExit(Number(code), Number(status));
     if (mayFail !== true && exit !== null && exit.status !== 0)
       return { exit: { ...exit, option }, at: Number(at) };
   }
@@ -55,7 +55,7 @@ async function failedCommand(
 }
 
 /** Properties of a service that did not end well. Times are µs of the monotonic clock. */
-export interface ServiceEnd {
+export interface ServiceExitProperties {
   /** The si_code of the main process, or 0 if there was none. @see waitid(2) */
   readonly ExecMainCode: number;
   readonly ExecMainStatus: number;
@@ -72,7 +72,7 @@ function asNumber(value: unknown): number {
   return value === null ? Infinity : Number(value);
 }
 
-async function readServiceEnd(read: ReadProperty): Promise<ServiceEnd> {
+async function readServiceEnd(read: ReadProperty): Promise<ServiceExitProperties> {
   const ofService = async (property: string): Promise<number> =>
     asNumber(await read(serviceInterface, property));
   const ofUnit = async (property: string): Promise<number> =>
@@ -105,7 +105,7 @@ async function readServiceEnd(read: ReadProperty): Promise<ServiceEnd> {
  * the service as often as the limit allows. And the service did not fail when its process ended,
  * but after the delay before the next start.
  */
-export function wasStartLimitHit(end: ServiceEnd): boolean {
+export function wasStartLimitHit(end: ServiceExitProperties): boolean {
   const wait = end.InactiveEnterTimestampMonotonic - end.ExecMainExitTimestampMonotonic;
   return (
     end.ActiveState === 'failed' &&
@@ -117,7 +117,7 @@ export function wasStartLimitHit(end: ServiceEnd): boolean {
 }
 
 /** Converts a waitid(2) code and status. Returns null for 0, when no process has ended. */
-export function exitOf(siCode: number, status: number): ProcessExit | null {
+export function toProcessExit(siCode: number, status: number): ProcessExit | null {
   const code = (['exited', 'killed', 'dumped'] as const)[siCode - 1];
   return code === undefined ? null : { code, status };
 }

@@ -1,5 +1,5 @@
 import type { JobEnd, ProcessExit, RunTimes, UnitRun } from '@muster/core';
-import { resultInterface } from '../dbus/unit-names.ts';
+import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 
 export interface FakeUnit {
   readonly name: string;
@@ -72,7 +72,7 @@ export function newUnit(name: string, text: string, linked: LinkedUnits): FakeUn
 /** Returns the run of the unit as systemd reports it. */
 export function runOf(unit: FakeUnit): UnitRun {
   return {
-    result: resultInterface(unit.name) === null ? null : unit.result,
+    result: busInterfaceWithResult(unit.name) === null ? null : unit.result,
     exit: unit.result === 'success' ? null : unit.exit,
     invocationId: unit.invocationId,
   };

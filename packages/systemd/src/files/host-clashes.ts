@@ -2,8 +2,8 @@ import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'no
 import { basename, dirname, join, resolve } from 'node:path';
 import { parseIfValid } from '@muster/core';
 import { hasPrefix, ownDirectories, prefixOf } from '@muster/core/confinement';
-import { checkPrefix, runPrefix } from '../dbus/unit-names.ts';
-import { readOwnFile } from './unit-files.ts';
+import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
+import { readManagedUnitFile } from './unit-files.ts';
 
 /* A confined project owns all names with its prefix, but the host may already use such names. */
 
@@ -25,7 +25,7 @@ const dynamicUsers = { first: 61_184, last: 65_519 };
  */
 export function unitClash(project: string, root = '/'): string | null {
   const found = unitPaths(root).find(
-    (path) => hasPrefix(project, basename(path)) && readOwnFile(path) === null,
+    (path) => hasPrefix(project, basename(path)) && readManagedUnitFile(path) === null,
   );
   if (found === undefined) return null;
   return `this machine has ${found} of its own, but names with ${prefixOf(project)} belong to a confined project: rename or remove it`;
@@ -45,7 +45,9 @@ export function directoryClash(
   // in /run may not exist yet.
   for (const path of unitPaths(root)) {
     const unit = basename(path, '.d');
-    const isOwn = [prefixOf(project), runPrefix, checkPrefix].some((own) => unit.startsWith(own));
+    const isOwn = [prefixOf(project), runUnitPrefix, checkUnitPrefix].some((own) =>
+      unit.startsWith(own),
+    );
     if (isOwn || !unit.endsWith('.service')) continue;
     const files = path.endsWith('.d') ? pathsIn(path) : [path];
     const named = files.flatMap((file) => directoriesIn(file, unit, project));

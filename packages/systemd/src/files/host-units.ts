@@ -2,7 +2,7 @@ import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
 import { templateOf } from '../dbus/unit-names.ts';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
-export function foreignDirectories(
+export function hostUnitDirectories(
   loadPath: readonly string[],
   ownDirectory: string,
 ): readonly string[] {
@@ -25,7 +25,8 @@ export function hostUnitConflict(name: string, directories: readonly string[]): 
   for (const directory of directories) {
     for (const candidate of candidates) {
       const path = `${directory}/${candidate}`;
-      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return describe(path, name);
+      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined)
+        return describeHostUnitConflict(path, name);
     }
   }
   return null;
@@ -63,7 +64,7 @@ function listNames(directories: readonly string[]): Set<string> | null {
 }
 
 /** Returns a sentence that says which file of the host has this name. */
-export function describe(path: string, name: string): string {
+export function describeHostUnitConflict(path: string, name: string): string {
   if (isMask(path)) return `${name} is masked on this machine by ${path}`;
   return path.endsWith(`/${name}`)
     ? `this machine has a unit ${name} of its own: ${path}; give yours another name`

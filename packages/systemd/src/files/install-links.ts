@@ -12,7 +12,7 @@ import {
 import { dirname, join } from 'node:path';
 import type { InstallLink } from '@muster/core';
 import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
-import { replaceFile, writingTo } from './replace-file.ts';
+import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
 /** The directory in which muster records its links. systemd ignores it because of the name. */
 const recordsName = '.muster-links';
@@ -170,7 +170,7 @@ export class InstallLinks {
 
   #writeMark(name: string): void {
     const path = join(this.#records, name);
-    writingTo(path, () => writeFileSync(path, ''));
+    withWriteErrorPath(path, () => writeFileSync(path, ''));
   }
 
   #makeDirectory(directory: string): void {

@@ -3,7 +3,7 @@ import { factsOf } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
-export const guardName = 'muster-lease.service';
+export const leaseGuardUnitName = 'muster-lease.service';
 
 export const leaseBindingHeader = '\n# Added by muster: it ends with the lease of this machine.\n';
 
@@ -16,15 +16,15 @@ export function isLeaseBound(name: string, text: string): boolean {
 /** Adds the lines that bind a unit to the lease, if it has `OnPartition=stop`. */
 export function addLeaseBinding(name: string, text: string, directory: string): string {
   if (!isLeaseBound(name, text)) return text;
-  const lines = ['[Unit]', `BindsTo=${guardName}`, `After=${guardName}`];
+  const lines = ['[Unit]', `BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`];
   if (unitType(name) === 'service') {
-    lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochPath(directory, name))}`);
+    lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochFilePath(directory, name))}`);
   }
   return `${text}${leaseBindingHeader}${lines.join('\n')}\n`;
 }
 
 /** Whether a file on disk binds its unit to the lease. */
-export function hasAddition(composed: string): boolean {
+export function hasLeaseBinding(composed: string): boolean {
   return composed.includes(leaseBindingHeader);
 }
 
@@ -32,7 +32,7 @@ export function hasAddition(composed: string): boolean {
  * Returns the path of the file that sets MUSTER_EPOCH for a unit. The name is hashed, because
  * systemd treats the path as a pattern.
  */
-export function epochPath(directory: string, name: string): string {
+export function epochFilePath(directory: string, name: string): string {
   return `${directory}/epoch/${createHash('sha1').update(name).digest('hex')}`;
 }
 

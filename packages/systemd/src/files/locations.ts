@@ -31,7 +31,7 @@ export function defaultRuntimeDirectory(manager: ManagerKind, env: Environment):
 }
 
 /** Returns the directory in which systemd notes the last triggers of timers with `Persistent=`. */
-export function stampDirectory(manager: ManagerKind, env: Environment): string {
+export function timerStampDirectory(manager: ManagerKind, env: Environment): string {
   const userData = env['XDG_DATA_HOME'] ?? `${env['HOME'] ?? '/root'}/.local/share`;
   return `${manager === 'system' ? '/var/lib' : userData}/systemd/timers`;
 }

@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { factsOf } from '@muster/core';
 import type { UnitPorts } from '@muster/core/routes';
 import { escapeSpecifiers } from './lease-binding.ts';
-import { replaceFile, writingTo } from './replace-file.ts';
+import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
 /*
  * The port of a service with `Ports=auto` is in an environment file of its own. systemd reads that
@@ -36,8 +36,8 @@ function readPorts(directory: string): Map<string, number> {
 /** Writes a unit's port file, or removes it if `port` is null. @throws {CannotWriteError} */
 function writePort(directory: string, name: string, port: number | null): void {
   const path = portPath(directory, name);
-  if (port === null) return writingTo(path, () => rmSync(path, { force: true }));
-  writingTo(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
+  if (port === null) return withWriteErrorPath(path, () => rmSync(path, { force: true }));
+  withWriteErrorPath(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
   replaceFile(path, `# ${name}\nPORT=${port}\n`, { temporary: `${path}.new`, mode: 0o644 });
 }
 
@@ -47,7 +47,7 @@ function portPath(directory: string, name: string): string {
 }
 
 /** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
-export function localPorts(directory: string): UnitPorts {
+export function openUnitPorts(directory: string): UnitPorts {
   return {
     given: async () => readPorts(directory),
     set: async (name, port) => writePort(directory, name, port),

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { replaceFile, rewriteFile } from './replace-file.ts';
+import { replaceFile, replaceFileUsingSpare } from './replace-file.ts';
 
 let directory: string;
 let path: string;
@@ -20,12 +20,12 @@ test('the error names the file that cannot be written, not the temporary one', (
 });
 
 test('a rewritten file and its spare take turns, and the spare exists from the first call on', () => {
-  rewriteFile(path, 'first ');
+  replaceFileUsingSpare(path, 'first ');
   const inodes = new Set(readdirSync(directory).map((name) => statSync(join(directory, name)).ino));
   expect(inodes.size).toBe(2);
   for (const content of ['second', 'third ', 'fourth']) {
     const before = statSync(path).ino;
-    rewriteFile(path, content);
+    replaceFileUsingSpare(path, content);
     expect(readFileSync(path, 'utf8')).toBe(content);
     expect(statSync(path).ino).not.toBe(before);
     expect(inodes).toContain(statSync(path).ino);

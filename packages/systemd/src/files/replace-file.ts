@@ -22,7 +22,7 @@ export class CannotWriteError extends MusterError {
  * @throws {CannotWriteError} It names the path, as in `cannot write /run/x: no space left on
  * device`.
  */
-export function writingTo<T>(path: string, write: () => T): T {
+export function withWriteErrorPath<T>(path: string, write: () => T): T {
   try {
     return write();
   } catch (cause) {
@@ -40,7 +40,7 @@ export function replaceFile(
   content: string,
   { temporary, mode }: { readonly temporary: string; readonly mode: number },
 ): void {
-  writingTo(path, () => {
+  withWriteErrorPath(path, () => {
     try {
       // With an encoding, Node takes a faster path.
       writeFileSync(temporary, content, { mode, encoding: 'utf8' });
@@ -52,8 +52,8 @@ export function replaceFile(
   });
 }
 
-/** The suffix of the spare file that `rewriteFile` keeps beside its target. */
-export const spareSuffix = '.spare';
+/** The suffix of the spare file that `replaceFileUsingSpare` keeps beside its target. */
+export const spareFileSuffix = '.spare';
 
 /**
  * Replaces a file atomically. From the second call on, this works on a full file system: the
@@ -61,9 +61,9 @@ export const spareSuffix = '.spare';
  * @param content - always of the same length, and less than a page
  * @throws {CannotWriteError}
  */
-export function rewriteFile(path: string, content: string): void {
-  const [spare, replaced] = [`${path}${spareSuffix}`, `${path}.replaced`];
-  writingTo(path, () => {
+export function replaceFileUsingSpare(path: string, content: string): void {
+  const [spare, replaced] = [`${path}${spareFileSuffix}`, `${path}.replaced`];
+  withWriteErrorPath(path, () => {
     const isThere = statSync(spare, { throwIfNoEntry: false }) !== undefined;
     writeFileSync(spare, content, { mode: 0o644, flag: isThere ? 'r+' : 'w' });
     rmSync(replaced, { force: true });

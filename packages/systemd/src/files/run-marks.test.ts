@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readRunMark, writeRunMark } from './run-marks.ts';
-import { composeText, originalText } from './written-text.ts';
+import { addMusterLines, stripMusterLines } from './written-text.ts';
 
 const job = 'job.service';
 let directory: string;
@@ -34,7 +34,7 @@ test('another run replaces the mark, and a removal leaves nothing', () => {
 test('the original text is found again below all that muster adds', () => {
   const text =
     '[Unit]\nRefuseManualStop=yes\n[Service]\nType=oneshot\n[X-Fleet]\nOnce=yes\nOnPartition=stop\n';
-  const composed = composeText(job, text, directory);
+  const composed = addMusterLines(job, text, directory);
   expect(composed).toContain('AssertPathExists=');
-  expect(originalText(composed)).toBe(text);
+  expect(stripMusterLines(composed)).toBe(text);
 });

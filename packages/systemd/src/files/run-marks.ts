@@ -6,15 +6,15 @@ import type { RunMark, RunStage } from '@muster/core';
 import { readMark } from '@muster/core/confinement';
 import { unlessMissing } from '../programs/system-errors.ts';
 import { escapeSpecifiers } from './lease-binding.ts';
-import { replaceFile, writingTo } from './replace-file.ts';
+import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 import {
-  permitInSandbox,
+  permitSandboxedRun,
+  readSandboxedRunStage,
   removeSandboxStages,
-  sandboxGate,
-  stageInSandbox,
-  withdrawInSandbox,
+  sandboxedOnceGuard,
+  withdrawSandboxedRun,
 } from './sandbox-stages.ts';
-import type { Gate } from './sandbox-stages.ts';
+import type { OnceGuardLines } from './sandbox-stages.ts';
 
 /*
  * The mark of a job with `Once=yes` is one file. It contains the id of the run, and its name ends
@@ -22,13 +22,13 @@ import type { Gate } from './sandbox-stages.ts';
  * another unit or a person starts it, and its result is kept while musterd does not run.
  */
 
-export const runGateHeader = '\n# Added by muster: it runs only once, whoever starts it.\n';
+export const onceGuardHeader = '\n# Added by muster: it runs only once, whoever starts it.\n';
 
 /** Adds the lines that test and rename the mark, if the unit has `Once=yes`. */
-export function addRunGate(name: string, text: string, directory: string): string {
+export function addOnceGuardLines(name: string, text: string, directory: string): string {
   if (!factsOf(name, text).isOnce) return text;
   const path = escapeSpecifiers(markPath(directory, name));
-  const gate = readMark(text) === null ? renamingGate(path) : sandboxGate(path);
+  const gate = readMark(text) === null ? renamingGate(path) : sandboxedOnceGuard(path);
   const ownCommands = optionValues(parseUnitFile(text), 'Service', 'ExecStartPre');
   const lines = [
     '[Unit]',
@@ -45,10 +45,10 @@ export function addRunGate(name: string, text: string, directory: string): strin
     `ExecStartPost=${gate.succeed}`,
     `ExecStopPost=${gate.end}`,
   ];
-  return `${text}${runGateHeader}${lines.join('\n')}\n`;
+  return `${text}${onceGuardHeader}${lines.join('\n')}\n`;
 }
 
-function renamingGate(path: string): Gate {
+function renamingGate(path: string): OnceGuardLines {
   // `+` bypasses `User=` and the sandbox, and `command -p` ignores the unit's PATH.
   const shell = (script: string): string => `+/bin/sh -c '${script}' muster-once "${path}"`;
   const move = (from: RunStage, to: RunStage): string => `command -p mv "$$1.${from}" "$$1.${to}"`;
@@ -66,7 +66,7 @@ export function readRunMark(directory: string, name: string): RunMark | null {
   const path = markPath(directory, name);
   const mark = readMarkFile(path);
   if (mark?.stage !== 'permitted' && mark?.stage !== 'withdrawn') return mark;
-  return { ...mark, stage: stageInSandbox(path) ?? mark.stage };
+  return { ...mark, stage: readSandboxedRunStage(path) ?? mark.stage };
 }
 
 function readMarkFile(path: string): RunMark | null {
@@ -95,7 +95,7 @@ export function writeRunMark(
   if (before === null && mark === null) return removeSandboxStages(path, stateDirectory);
   if (mark !== null && before?.run === mark.run) {
     if (mark.stage === 'permitted') return;
-    withdrawInSandbox(path);
+    withdrawSandboxedRun(path);
     const from = mark.stage === 'withdrawn' ? 'permitted' : before.stage;
     // If systemd begins the run at this moment, only one of the two renames succeeds.
     return void unlessMissing(() => renameSync(`${path}.${from}`, `${path}.${mark.stage}`));
@@ -103,9 +103,9 @@ export function writeRunMark(
   for (const stage of runStages) rmSync(`${path}.${stage}`, { force: true });
   removeSandboxStages(path, stateDirectory);
   if (mark === null) return;
-  writingTo(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
+  withWriteErrorPath(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
   if (mark.stage === 'permitted' && mayBeConfined(name, unitDirectory))
-    writingTo(stateDirectory, () => permitInSandbox(path, stateDirectory));
+    withWriteErrorPath(stateDirectory, () => permitSandboxedRun(path, stateDirectory));
   replaceFile(`${path}.${mark.stage}`, `${mark.run}\n`, { temporary: `${path}.new`, mode: 0o644 });
 }
 

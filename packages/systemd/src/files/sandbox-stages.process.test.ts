@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { addRunGate, readRunMark, writeRunMark } from './run-marks.ts';
+import { addOnceGuardLines, readRunMark, writeRunMark } from './run-marks.ts';
 
 const job = 'shop-job.service';
 const text = '[Service]\nType=oneshot\n[X-Fleet]\nOnce=yes\n[X-Muster]\nConfined=shop 1\n';
@@ -15,7 +15,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 /** Runs an added command in the folder that systemd would mount. Returns its status and the stage. */
 function step(option: string): string {
-  const gated = addRunGate(job, text, directory);
+  const gated = addOnceGuardLines(job, text, directory);
   const [, folder = '', inside = ''] = /^BindPaths=-"(.*)":(.*)$/m.exec(gated) ?? [];
   const [, command = ''] = new RegExp(`^Exec${option}=-?(.+)$`, 'm').exec(gated) ?? [];
   const { status } = spawnSync(command.replace(inside, folder), { shell: true });

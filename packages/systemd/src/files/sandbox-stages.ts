@@ -13,12 +13,14 @@ import { basename, resolve } from 'node:path';
 import type { RunStage } from '@muster/core';
 
 /*
- * A confined job with `Once=yes` cannot rename its mark, because a command with `+` would run as root
- * with the job's LD_PRELOAD. It sees a folder with an empty file for each stage, and writes into
- * them. It can lie about its own run, but it cannot create a file or a link for root to follow.
+ * A confined job with `Once=yes` cannot rename its mark, because a command with `+` would run as
+ * root with the job's LD_PRELOAD. It sees a folder with an empty file for each stage, and writes
+ * into them. It can lie about its own run, but it cannot create a file or a link for root to
+ * follow.
  *
  * The job can make the files as large as it likes, and a full /run stops systemd's reloads. So they
- * are on the disk. Only a link beside the mark leads to them, and a reboot removes both link and mark.
+ * are on the disk. Only a link beside the mark leads to them, and a reboot removes both link and
+ * mark.
  */
 
 const inside = '/run/muster-once';
@@ -30,7 +32,7 @@ const folder = (mark: string): string => `${outer(mark)}/stages`;
 const onDisk = (mark: string, state: string): string => resolve(state, 'once', basename(mark));
 
 /** The extra unit-file lines of a `Once=yes` job, and the commands that record its stages. */
-export interface Gate {
+export interface OnceGuardLines {
   readonly unit: readonly string[];
   readonly service: readonly string[];
   readonly begin: string;
@@ -38,7 +40,7 @@ export interface Gate {
   readonly end: string;
 }
 
-export function sandboxGate(mark: string): Gate {
+export function sandboxedOnceGuard(mark: string): OnceGuardLines {
   const shell = (script: string): string => `/bin/sh -c 'cd ${inside} || exit; ${script}'`;
   return {
     unit: [
@@ -55,7 +57,7 @@ export function sandboxGate(mark: string): Gate {
   };
 }
 
-export function permitInSandbox(mark: string, state: string): void {
+export function permitSandboxedRun(mark: string, state: string): void {
   mkdirSync(onDisk(mark, state), { recursive: true, mode: 0o700 });
   symlinkSync(onDisk(mark, state), outer(mark));
   mkdirSync(folder(mark));
@@ -67,12 +69,12 @@ export function permitInSandbox(mark: string, state: string): void {
   }
 }
 
-export function withdrawInSandbox(mark: string): void {
+export function withdrawSandboxedRun(mark: string): void {
   rmSync(`${folder(mark)}/permitted`, { force: true });
 }
 
 /** Returns the latest stage that a confined job has recorded, or undefined if it has not begun. */
-export function stageInSandbox(mark: string): RunStage | undefined {
+export function readSandboxedRunStage(mark: string): RunStage | undefined {
   return latestFirst.find(
     (stage) => (statSync(`${folder(mark)}/${stage}`, { throwIfNoEntry: false })?.size ?? 0) > 0,
   );

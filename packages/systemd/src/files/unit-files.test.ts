@@ -14,8 +14,8 @@ import {
 import { createHash } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { hostUnitDirectories } from './host-units.ts';
 import { UnitFiles } from './unit-files.ts';
-import { foreignDirectories } from './host-units.ts';
 
 const text = '[Service]\nExecStart=/bin/true\n';
 const file = (content: string) => ({
@@ -41,7 +41,7 @@ beforeEach(() => {
   files.prepare();
   // systemd may know our directory by another path.
   symlinkSync(own, join(root, 'alias'));
-  hostDirectories = foreignDirectories([etc, join(root, 'absent'), join(root, 'alias'), usr], own);
+  hostDirectories = hostUnitDirectories([etc, join(root, 'absent'), join(root, 'alias'), usr], own);
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 

@@ -13,14 +13,14 @@ import type { Stats } from 'node:fs';
 import { join } from 'node:path';
 import { UnitFileSyntaxError, parseUnitFile, readInstallSection } from '@muster/core';
 import type { FileWrite, InstallLink, MachineNames } from '@muster/core';
-import { runPrefix } from '../dbus/unit-names.ts';
-import { guardName, hasAddition } from './lease-binding.ts';
-import { describe, hostUnitConflict } from './host-units.ts';
+import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { matchesHash } from './generated-text.ts';
+import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
+import { hasLeaseBinding, leaseGuardUnitName } from './lease-binding.ts';
 import { namesOfThisMachine } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
-import { composeText, originalText } from './written-text.ts';
-import { matchesHash } from './generated-text.ts';
+import { addMusterLines, stripMusterLines } from './written-text.ts';
 
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
 const markerLine = (hash: string): string =>
@@ -96,10 +96,10 @@ export class UnitFiles {
     if (hash === null) return;
     const written = readFileSync(path, 'utf8').slice(markerLine(hash).length);
     if (!written.includes('RefuseManual')) return;
-    const text = originalText(written);
-    const composed = composeText(name, text, this.#guardDirectory);
+    const text = stripMusterLines(written);
+    const composed = addMusterLines(name, text, this.#guardDirectory);
     // Skip a file that would become lease-bound, because that needs the guard to run first.
-    const isSameOtherwise = hasAddition(composed) === hasAddition(written);
+    const isSameOtherwise = hasLeaseBinding(composed) === hasLeaseBinding(written);
     if (!matchesHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
       this.#replace(path, markerLine(hash) + composed);
@@ -149,12 +149,12 @@ export class UnitFiles {
     if (hash === file.hash && areLinked) return { type: 'written' };
     if (!areLinked) this.#links.make(name, links);
     if (hash !== file.hash) {
-      const composed = composeText(name, file.text, this.#guardDirectory);
+      const composed = addMusterLines(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
       this.#remember(name, {
         stamp: stampOf(lstatSync(path)),
         hash: file.hash,
-        isBound: hasAddition(composed),
+        isBound: hasLeaseBinding(composed),
       });
     }
     if (!areLinked) this.#links.removeExcept(name, links);
@@ -215,7 +215,7 @@ export class UnitFiles {
     const hash = this.#hashAt(name);
     if (hash === undefined || hash === null || hash === '') return null;
     const content = readFileSync(join(this.directory, name), 'utf8');
-    return originalText(content.slice(markerLine(hash).length));
+    return stripMusterLines(content.slice(markerLine(hash).length));
   }
 
   /** Returns the links for the `[Install]` section, or a message if they cannot be made. */
@@ -255,7 +255,7 @@ export class UnitFiles {
   #describe(name: string): string {
     const unit = this.#links.unitOf(name);
     if (unit !== null) return `${name} is another name of ${unit} on this machine`;
-    return describe(join(this.directory, name), name);
+    return describeHostUnitConflict(join(this.directory, name), name);
   }
 
   /** Returns an existing file's hash, from the cache if possible. Null if it is not muster's. */
@@ -279,13 +279,14 @@ export class UnitFiles {
   #read(name: string): Omit<FileState, 'stamp'> {
     const path = join(this.directory, name);
     const hash = readMarker(path);
-    if (hash === null) return { hash, isBound: name.startsWith(runPrefix) && isBoundCopy(path) };
+    if (hash === null)
+      return { hash, isBound: name.startsWith(runUnitPrefix) && isBoundCopy(path) };
     const composed = readFileSync(path).subarray(markerLine(hash).length).toString();
-    const text = originalText(composed);
+    const text = stripMusterLines(composed);
     // An older musterd may have written the file without all lines that are added today.
     const isIntact =
-      matchesHash(text, hash) && composeText(name, text, this.#guardDirectory) === composed;
-    return { hash: isIntact ? hash : '', isBound: hasAddition(composed) };
+      matchesHash(text, hash) && addMusterLines(name, text, this.#guardDirectory) === composed;
+    return { hash: isIntact ? hash : '', isBound: hasLeaseBinding(composed) };
   }
 
   #replace(path: string, content: string): void {
@@ -307,16 +308,19 @@ export class UnitFiles {
 }
 
 /** Returns the hash and original text of a unit file, or null if muster did not write it. */
-export function readOwnFile(path: string): { hash: string; text: string } | null {
+export function readManagedUnitFile(path: string): { hash: string; text: string } | null {
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const hash = isFile ? readMarker(path) : null;
   if (hash === null) return null;
-  return { hash, text: originalText(readFileSync(path, 'utf8').slice(markerLine(hash).length)) };
+  return {
+    hash,
+    text: stripMusterLines(readFileSync(path, 'utf8').slice(markerLine(hash).length)),
+  };
 }
 
 /** Detects a lease-bound service of `musterctl run`, which may outlive its original unit. */
 function isBoundCopy(path: string): boolean {
-  return readFileSync(path, 'utf8').includes(`\nBindsTo=${guardName}\n`);
+  return readFileSync(path, 'utf8').includes(`\nBindsTo=${leaseGuardUnitName}\n`);
 }
 
 function stampOf(found: Stats): string {

@@ -1,19 +1,19 @@
 import { parseIfValid, refusedManualJobs } from '@muster/core';
 import { addLeaseBinding, leaseBindingHeader } from './lease-binding.ts';
 import { addPortFile, portFileHeader } from './port-files.ts';
-import { addRunGate, runGateHeader } from './run-marks.ts';
+import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
 
 const manualJobsHeader = '\n# Added by muster: it has to start and stop this unit itself.\n';
 
 /** Returns what follows the first line of a unit file: the original text and what muster adds. */
-export function composeText(name: string, text: string, guardDirectory: string): string {
-  const gated = addRunGate(name, allowManualJobs(text), guardDirectory);
+export function addMusterLines(name: string, text: string, guardDirectory: string): string {
+  const gated = addOnceGuardLines(name, allowManualJobs(text), guardDirectory);
   return addLeaseBinding(name, addPortFile(name, gated, guardDirectory), guardDirectory);
 }
 
-/** Returns the original text, without the lines that `composeText` adds. */
-export function originalText(composed: string): string {
-  const lastFirst = [leaseBindingHeader, portFileHeader, runGateHeader, manualJobsHeader];
+/** Returns the original text, without the lines that `addMusterLines` adds. */
+export function stripMusterLines(composed: string): string {
+  const lastFirst = [leaseBindingHeader, portFileHeader, onceGuardHeader, manualJobsHeader];
   return lastFirst.reduce((text, header) => {
     const end = text.lastIndexOf(header);
     return end < 0 ? text : text.slice(0, end);

@@ -1,9 +1,9 @@
 import { SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { ReconnectingBus } from '../dbus/bus.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
-import { checkPrefix, runPrefix } from '../dbus/unit-names.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
+import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
 import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
 
@@ -55,10 +55,10 @@ const updateEngine = service('com.coreos.update1');
 
 /** Implements `HostSystem` with its own D-Bus connection, so a hang cannot affect the agent. */
 export class BusHostSystem implements HostSystem {
-  readonly #bus: MessageBusLink;
+  readonly #bus: ReconnectingBus;
 
   constructor({ env, clock, log }: { env: Environment; clock: Clock; log: Log }) {
-    this.#bus = new MessageBusLink({ address: defaultBusAddress('system', env), clock, log });
+    this.#bus = new ReconnectingBus({ address: defaultBusAddress('system', env), clock, log });
   }
 
   async bootedAt(): Promise<number> {
@@ -73,8 +73,10 @@ export class BusHostSystem implements HostSystem {
 
   async failedUnits(): Promise<readonly string[]> {
     const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
-    const names = new UnitRows().decode([units]).map(({ unit }) => unit.name);
-    return names.filter((name) => !name.startsWith(checkPrefix) && !name.startsWith(runPrefix));
+    const names = new UnitListDecoder().decode([units]).map(({ unit }) => unit.name);
+    return names.filter(
+      (name) => !name.startsWith(checkUnitPrefix) && !name.startsWith(runUnitPrefix),
+    );
   }
 
   async blockers(): Promise<readonly Inhibitor[]> {
@@ -119,7 +121,7 @@ export class BusHostSystem implements HostSystem {
 
   async #isMasked(names: readonly string[]): Promise<boolean> {
     const units = await this.#call(systemd, 'ListUnitsByNames', 'as', [names]);
-    return new UnitRows().decode([units]).some(({ unit }) => unit.loadState === 'masked');
+    return new UnitListDecoder().decode([units]).some(({ unit }) => unit.loadState === 'masked');
   }
 
   async #runs({ destination }: Service): Promise<boolean> {

@@ -10,14 +10,14 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { guardScript } from './guard-script.ts';
+import { leaseGuardScript } from './guard-script.ts';
 
 let directory: string;
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'muster-test-guard-'));
   mkdirSync(join(directory, 'fenced'));
-  writeFileSync(join(directory, 'lease-guard'), guardScript);
+  writeFileSync(join(directory, 'lease-guard'), leaseGuardScript);
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 

@@ -1,4 +1,4 @@
-import { escapeSpecifiers, guardName } from '../files/lease-binding.ts';
+import { escapeSpecifiers, leaseGuardUnitName } from '../files/lease-binding.ts';
 
 /**
  * The script of the lease guard, `muster-lease.service`. When it ends, systemd stops the units that
@@ -10,7 +10,7 @@ import { escapeSpecifiers, guardName } from '../files/lease-binding.ts';
  * units that are still up. As long as the machine has its lease, musterd writes later times.
  * The file `ending` exists from the decision to end until the next guard starts.
  */
-export const guardScript = `# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
+export const leaseGuardScript = `# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
 verb=$1 directory=$2
 shift 2
 systemctl=$*
@@ -40,7 +40,7 @@ nap() {
 # does.
 bound_in() {
   states=$1
-  listed=$($systemctl show --property=BoundBy --value ${guardName}) || return 1
+  listed=$($systemctl show --property=BoundBy --value ${leaseGuardUnitName}) || return 1
   # systemctl quotes the names for a shell.
   eval "set -- $listed"
   [ $# -gt 0 ] || return 0
@@ -100,7 +100,7 @@ esac
  * Returns the unit file of the guard.
  * @param systemctl - the command that calls this manager, such as `systemctl` and `--user`
  */
-export function guardUnit(directory: string, systemctl: readonly string[]): string {
+export function leaseGuardUnitText(directory: string, systemctl: readonly string[]): string {
   const run = (verb: string): string =>
     [
       '/bin/sh',

@@ -1,6 +1,6 @@
 import type { FileWrite, LoadedUnit, Revision } from '@muster/core';
-import { runPrefix } from '../dbus/unit-names.ts';
-import { guardName, isLeaseBound } from '../files/lease-binding.ts';
+import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
 import { UnitFiles } from '../files/unit-files.ts';
 import { LeaseGuard } from './lease-guard.ts';
@@ -93,7 +93,7 @@ export class LeaseBoundUnits {
       return;
     }
     const up = units.filter(({ activeState }) => activeState === 'active').map(({ name }) => name);
-    const isGuardUp = up.includes(guardName);
+    const isGuardUp = up.includes(leaseGuardUnitName);
     // A guard that was killed could not mark the units that systemd stopped with it.
     if (!isGuardUp && this.#upBefore !== null && !this.#tryToMark(this.#upBefore)) return;
     this.#upBefore = isGuardUp ? up.filter((name) => this.files.bound.has(name)) : null;
@@ -109,7 +109,7 @@ export class LeaseBoundUnits {
   }
 
   forgetFenced(name: string, note?: number): void {
-    if (this.files.bound.has(name) || name.startsWith(runPrefix))
+    if (this.files.bound.has(name) || name.startsWith(runUnitPrefix))
       this.guard.forgetFenced(name, note);
   }
 

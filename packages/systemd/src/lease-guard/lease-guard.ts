@@ -10,9 +10,9 @@ import {
 import { join } from 'node:path';
 import { earlier } from '@muster/core';
 import type { LeaseDeadlines, Revision } from '@muster/core';
-import { epochPath, guardName } from '../files/lease-binding.ts';
-import { replaceFile, rewriteFile, spareSuffix } from '../files/replace-file.ts';
-import { guardScript, guardUnit } from './guard-script.ts';
+import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
+import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
+import { leaseGuardScript, leaseGuardUnitText } from './guard-script.ts';
 
 export interface LeaseGuardOptions {
   /** A directory of musterd that a reboot empties. */
@@ -57,11 +57,14 @@ export class LeaseGuard {
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
     // If /run is too full to replace an older version's guard, that guard still needs deadlines.
-    this.#isInstalled ||= existsSync(join(unitDirectory, guardName));
-    const isReplaced = replaceIfOther(join(directory, 'lease-guard'), guardScript);
+    this.#isInstalled ||= existsSync(join(unitDirectory, leaseGuardUnitName));
+    const isReplaced = replaceIfOther(join(directory, 'lease-guard'), leaseGuardScript);
     // The script of another version does not remove this file when it starts.
     if (isReplaced) rmSync(join(directory, 'ending'), { force: true });
-    replaceIfOther(join(unitDirectory, guardName), guardUnit(directory, systemctl));
+    replaceIfOther(
+      join(unitDirectory, leaseGuardUnitName),
+      leaseGuardUnitText(directory, systemctl),
+    );
     this.#isInstalled = true;
     this.#isCurrent = true;
     this.#writeDeadlines();
@@ -77,7 +80,11 @@ export class LeaseGuard {
     this.#isInstalled = false;
     this.#isCurrent = false;
     const lease = join(directory, 'lease');
-    for (const path of [join(unitDirectory, guardName), lease, `${lease}${spareSuffix}`]) {
+    for (const path of [
+      join(unitDirectory, leaseGuardUnitName),
+      lease,
+      `${lease}${spareFileSuffix}`,
+    ]) {
       rmSync(path, { force: true });
     }
     rmSync(join(directory, 'ending'), { force: true });
@@ -86,7 +93,7 @@ export class LeaseGuard {
   }
 
   setEpoch(unit: string, epoch: Revision): void {
-    replaceIfOther(epochPath(this.#options.directory, unit), `MUSTER_EPOCH=${epoch}\n`);
+    replaceIfOther(epochFilePath(this.#options.directory, unit), `MUSTER_EPOCH=${epoch}\n`);
   }
 
   /** Returns whether the guard has decided to end, and no new one has started since. */
@@ -122,19 +129,22 @@ export class LeaseGuard {
 
   forget(unit: string): void {
     this.forgetFenced(unit);
-    rmSync(epochPath(this.#options.directory, unit), { force: true });
+    rmSync(epochFilePath(this.#options.directory, unit), { force: true });
   }
 
   /**
    * Writes the guard's `lease` file. Without it no lease-bound unit can start, and with a stale one
-   * the guard stops them. A full /run must not cause that, so this uses `rewriteFile`.
+   * the guard stops them. A full /run must not cause that, so this uses `replaceFileUsingSpare`.
    */
   #writeDeadlines(): void {
     if (this.#deadlines === null) return;
     const { stopAt, killAt } = this.#deadlines;
     // The times are rounded down, so that the guard acts slightly early and never late.
     const hundredths = [stopAt, killAt].map((ms) => Math.max(0, Math.floor(ms / 10)));
-    rewriteFile(join(this.#options.directory, 'lease'), `${hundredths.join(' ').padEnd(40)}\n`);
+    replaceFileUsingSpare(
+      join(this.#options.directory, 'lease'),
+      `${hundredths.join(' ').padEnd(40)}\n`,
+    );
   }
 
   /** Returns the deadlines that an earlier musterd process wrote, or null if there are none. */

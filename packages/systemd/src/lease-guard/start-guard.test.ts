@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { outlastGuard } from './start-guard.ts';
+import { waitForOldGuardToEnd } from './start-guard.ts';
 
 test.each<[string, { activeMs: number; endingMs: number }, number]>([
   ['until the guard is no longer active', { activeMs: 300, endingMs: Infinity }, 300],
@@ -11,7 +11,7 @@ test.each<[string, { activeMs: number; endingMs: number }, number]>([
   const began = clock.monotonic();
   const passedMs = (): number => clock.monotonic() - began;
   const calls = { property: async () => (passedMs() < activeMs ? 'active' : 'deactivating') };
-  const waited = outlastGuard(calls, clock, () => passedMs() < endingMs).then(passedMs);
+  const waited = waitForOldGuardToEnd(calls, clock, () => passedMs() < endingMs).then(passedMs);
   await clock.advance(10_000);
   expect(await waited).toBe(expectedMs);
 });

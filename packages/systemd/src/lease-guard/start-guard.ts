@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/core';
-import { guardName } from '../files/lease-binding.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { unitInterface } from '../dbus/unit-run.ts';
+import { leaseGuardUnitName } from '../files/lease-binding.ts';
 
 const timeoutMs = 5_000;
 const checkIntervalMs = 10;
@@ -13,10 +13,10 @@ const endingIntervalMs = 100;
  * after some seconds at the latest.
  */
 export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<void> {
-  await calls.job('StartUnit', guardName);
+  await calls.job('StartUnit', leaseGuardUnitName);
   const end = clock.monotonic() + timeoutMs;
   while (clock.monotonic() < end) {
-    const state = await calls.property(guardName, unitInterface, 'ActiveState');
+    const state = await calls.property(leaseGuardUnitName, unitInterface, 'ActiveState');
     if (state === 'active' || state === 'failed') return;
     await clock.sleep(checkIntervalMs, new AbortController().signal);
   }
@@ -28,14 +28,15 @@ export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<voi
  * good.
  * @param isEnding - returns false as soon as a new guard has started
  */
-export async function outlastGuard(
+export async function waitForOldGuardToEnd(
   calls: Pick<ManagerCalls, 'property'>,
   clock: Clock,
   isEnding: () => boolean,
 ): Promise<void> {
   const end = clock.monotonic() + timeoutMs;
   while (isEnding() && clock.monotonic() < end) {
-    if ((await calls.property(guardName, unitInterface, 'ActiveState')) !== 'active') return;
+    if ((await calls.property(leaseGuardUnitName, unitInterface, 'ActiveState')) !== 'active')
+      return;
     await clock.sleep(endingIntervalMs, new AbortController().signal);
   }
 }

@@ -14,7 +14,7 @@ export function managerCgroup(mount: string, manager: ManagerKind): string {
   return join(top, `user.slice/user-${uid}.slice/user@${uid}.service`);
 }
 
-export function countsMemory(cgroup: string): boolean {
+export function hasMemoryController(cgroup: string): boolean {
   return /\bmemory\b/.test(readIn(cgroup, 'cgroup.controllers') ?? '');
 }
 
@@ -31,7 +31,9 @@ export function* unitCgroups(parent: string): Generator<[string, string]> {
 }
 
 /** Reads a cgroup's CPU, memory, task and I/O counters. All are null without a cgroup. */
-export function readCounters(cgroup: string | undefined): Omit<UnitCounters, 'unit' | 'oomKills'> {
+export function readCgroupCounters(
+  cgroup: string | undefined,
+): Omit<UnitCounters, 'unit' | 'oomKills'> {
   const read = (file: string): string | null =>
     cgroup === undefined ? null : readIn(cgroup, file);
   const numberIn = (file: string, pattern = /^(\d+)$/m): number | null => {

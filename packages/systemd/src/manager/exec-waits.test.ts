@@ -1,16 +1,16 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { memoryLog } from '../testing/fixture.ts';
-import { ExecWaits } from './exec-waits.ts';
-import type { ExecWaitsOptions } from './exec-waits.ts';
+import { ExecWaiter } from './exec-waits.ts';
+import type { ExecWaiterOptions } from './exec-waits.ts';
 
 const started: JobEnd = { unit: 'a.service', type: 'start', result: 'done' };
 
 /** @param execAtMs - when each service's program is executed */
-function setUp(execAtMs: number, options: Partial<ExecWaitsOptions> = {}) {
+function setUp(execAtMs: number, options: Partial<ExecWaiterOptions> = {}) {
   const clock = new VirtualClock();
   const reports: string[] = [];
-  const waits = new ExecWaits({
+  const waits = new ExecWaiter({
     skips: { holds: () => false, wasSkipped: async () => false, release: () => undefined },
     mainPid: async () => 42,
     isBeforeExec: () => clock.monotonic() < execAtMs,
@@ -47,7 +47,7 @@ test.each<[string, Partial<JobEnd>, number, number]>([
   expect(reports).toEqual([`${end.type} ${end.unit} at ${atMs}`]);
 });
 
-test.each<[string, Partial<ExecWaitsOptions>]>([
+test.each<[string, Partial<ExecWaiterOptions>]>([
   ['the service has no process', { mainPid: async () => 0 }],
   ['systemd does not answer', { mainPid: async () => refuse() }],
   ['the process cannot be seen', { isBeforeExec: refuse }],

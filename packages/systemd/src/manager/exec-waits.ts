@@ -2,13 +2,13 @@ import { existsSync, readlinkSync } from 'node:fs';
 import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
 import { errnoCode } from '../programs/system-errors.ts';
-import type { SkippedStarts } from './skipped-starts.ts';
+import type { SkippedStartDetector } from './skipped-starts.ts';
 
-export interface ExecWaitsOptions {
+export interface ExecWaiterOptions {
   /** Returns 0 if the service has no main process. */
   readonly mainPid: (unit: string) => Promise<number>;
   readonly isBeforeExec: (pid: number) => boolean;
-  readonly skips: Pick<SkippedStarts, 'holds' | 'wasSkipped' | 'release'>;
+  readonly skips: Pick<SkippedStartDetector, 'holds' | 'wasSkipped' | 'release'>;
   readonly report: (end: JobEnd) => void;
   readonly clock: Clock;
   readonly log: Log;
@@ -21,12 +21,12 @@ const limitMs = 2_000;
 
 /**
  * Makes the start job of a service appear to last until its program has been executed, or until
- * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a service
- * whose program is missing is active for some milliseconds. The job of a unit with a condition
- * lasts until it is known whether that has skipped it.
+ * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a
+ * service whose program is missing is active for some milliseconds. The job of a unit with a
+ * condition lasts until it is known whether that has skipped it.
  */
-export class ExecWaits {
-  readonly #options: ExecWaitsOptions;
+export class ExecWaiter {
+  readonly #options: ExecWaiterOptions;
   /** The services whose next job result is to be delayed. */
   readonly #expected = new Set<string>();
   /** The delayed job results of each unit. There are several if systemd has merged requests. */
@@ -34,7 +34,7 @@ export class ExecWaits {
   /** For each pending request to list the units, the results that were delayed during it. */
   readonly #heldDuringLists = new Set<Map<string, JobEnd[]>>();
 
-  constructor(options: ExecWaitsOptions) {
+  constructor(options: ExecWaiterOptions) {
     this.#options = options;
   }
 

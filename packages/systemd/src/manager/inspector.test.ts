@@ -11,9 +11,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { JournalQuery } from '@muster/core';
-import { openInspector, statusArgs } from './inspector.ts';
-import { journalArgs } from './journal.ts';
 import { eventually } from '../testing/fixture.ts';
+import { openInspector, systemctlStatusArgs } from './inspector.ts';
+import { journalArgs } from './journal.ts';
 
 const query: JournalQuery = { lines: 10, follow: false, since: null, output: 'short' };
 const never = new AbortController().signal;
@@ -44,7 +44,7 @@ async function readAll(pieces: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 test('the programs run without a pager, and a unit name is never read as an option', () => {
-  expect(statusArgs('user', '-a.service')).toEqual([
+  expect(systemctlStatusArgs('user', '-a.service')).toEqual([
     '--user',
     'status',
     '--no-pager',

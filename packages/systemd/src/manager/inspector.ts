@@ -7,7 +7,7 @@ import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { readJournal } from './journal.ts';
-import { plainOutputEnvironment } from './program.ts';
+import { plainOutputEnvironment } from './journalctl.ts';
 
 export interface InspectorOptions {
   readonly manager: ManagerKind;
@@ -25,7 +25,7 @@ export function openInspector(options: InspectorOptions): Inspector {
     status: async (unit, project) => {
       refuseClash(project);
       refusePatterns(unit);
-      return runSystemctl(statusArgs(options.manager, unit), options.env);
+      return runSystemctl(systemctlStatusArgs(options.manager, unit), options.env);
     },
     use: async (units) => {
       for (const unit of units) refusePatterns(unit);
@@ -52,7 +52,7 @@ function refuseClash(project: string | undefined): void {
   if (clash !== null) throw new InvalidInputError(clash);
 }
 
-export function statusArgs(manager: ManagerKind, unit: string): readonly string[] {
+export function systemctlStatusArgs(manager: ManagerKind, unit: string): readonly string[] {
   return [...(manager === 'user' ? ['--user'] : []), 'status', '--no-pager', '-l', '--', unit];
 }
 

@@ -1,7 +1,7 @@
 import type { JournalQuery } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
-import { startJournalctl } from './program.ts';
+import { startJournalctl } from './journalctl.ts';
 
 export interface JournalRequest {
   readonly manager: ManagerKind;

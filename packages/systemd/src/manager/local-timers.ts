@@ -5,8 +5,8 @@ import { conditionNotMet, isDown, SystemdRefusedError } from '@muster/core';
 import type { TimerReading, TimerRun, Timers } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
-import { readRun, unitInterface } from '../dbus/unit-run.ts';
-import { stampDirectory } from '../files/locations.ts';
+import { readUnitRun, unitInterface } from '../dbus/unit-run.ts';
+import { timerStampDirectory } from '../files/locations.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 
 const timerInterface = 'org.freedesktop.systemd1.Timer';
@@ -22,7 +22,7 @@ export class LocalTimers implements Timers {
   constructor(calls: ManagerCalls, options: SystemdOptions) {
     this.#calls = calls;
     this.#options = options;
-    this.#directory = stampDirectory(options.manager, options.env);
+    this.#directory = timerStampDirectory(options.manager, options.env);
   }
 
   async read(name: string): Promise<TimerReading | null> {
@@ -123,7 +123,9 @@ export class LocalTimers implements Timers {
       if (isMet !== true) return { at, result: conditionNotMet };
       if (isAsserted !== true) return { at, result: 'assert' };
     }
-    const { result, exit } = await readRun(job, (from, p) => this.#calls.property(job, from, p));
+    const { result, exit } = await readUnitRun(job, (from, p) =>
+      this.#calls.property(job, from, p),
+    );
     return { at, result: result ?? 'success', exit: exit ?? undefined };
   }
 

@@ -16,29 +16,29 @@ import type {
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { ReconnectingBus } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
-import { ManagerCalls, managerMatches } from '../dbus/manager-calls.ts';
+import { ManagerCalls, managerSignalMatchRules } from '../dbus/manager-calls.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
-import { checkPrefix } from '../dbus/unit-names.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
-import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
+import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
+import { hostUnitConflict, hostUnitDirectories } from '../files/host-units.ts';
 import {
   defaultBusAddress,
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import { localPorts } from '../files/port-files.ts';
+import { openUnitPorts } from '../files/port-files.ts';
 import { readRunMark, writeRunMark } from '../files/run-marks.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
-import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
-import { ExecWaits, isBeforeExec } from './exec-waits.ts';
+import { startGuard, waitForOldGuardToEnd } from '../lease-guard/start-guard.ts';
+import { ExecWaiter, isBeforeExec } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
 import { LocalTimers } from './local-timers.ts';
-import { SkippedStarts } from './skipped-starts.ts';
+import { SkippedStartDetector } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
-import { UnitList } from './unit-list.ts';
+import { UnitListCache } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
 /**
@@ -65,19 +65,19 @@ export function openSystemd(options: SystemdOptions): Systemd & { close(): Promi
 class LocalSystemd implements Systemd {
   readonly ports: Systemd['ports'];
   readonly timers: LocalTimers;
-  readonly #bus: MessageBusLink;
+  readonly #bus: ReconnectingBus;
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #options: SystemdOptions;
   readonly #units: LeaseBoundUnits;
   readonly #jobs = new JobTable();
-  readonly #rows = new UnitRows();
+  readonly #rows = new UnitListDecoder();
   readonly #calls: ManagerCalls;
   readonly #jobPermits: Semaphore;
-  readonly #list: UnitList;
+  readonly #list: UnitListCache;
   readonly #reader: UnitReader;
-  readonly #execWaits: ExecWaits;
-  readonly #skips: SkippedStarts;
+  readonly #execWaits: ExecWaiter;
+  readonly #skips: SkippedStartDetector;
   readonly #jobListeners: Listeners<JobEnd>;
   readonly #changeListeners: Listeners<void>;
   #hostDirectories: Promise<readonly string[]> | null = null;
@@ -86,7 +86,7 @@ class LocalSystemd implements Systemd {
 
   constructor(options: SystemdOptions) {
     const { manager, clock, log } = options;
-    this.ports = localPorts(options.guardDirectory);
+    this.ports = openUnitPorts(options.guardDirectory);
     this.#log = log;
     this.#clock = clock;
     this.#jobListeners = new Listeners(log);
@@ -103,10 +103,10 @@ class LocalSystemd implements Systemd {
       systemctl: manager === 'user' ? ['systemctl', '--user'] : ['systemctl'],
     });
     const exportDirectory = join(defaultRuntimeDirectory(manager, options.env), 'systemd/units');
-    this.#list = new UnitList(exportDirectory, clock);
-    this.#bus = new MessageBusLink({
+    this.#list = new UnitListCache(exportDirectory, clock);
+    this.#bus = new ReconnectingBus({
       address: options.busAddress ?? defaultBusAddress(manager, options.env),
-      matches: managerMatches,
+      matches: managerSignalMatchRules,
       clock,
       log,
       onSignal: (signal) => {
@@ -124,8 +124,8 @@ class LocalSystemd implements Systemd {
     this.#calls = new ManagerCalls(this.#bus);
     this.timers = new LocalTimers(this.#calls, options);
     this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
-    this.#skips = new SkippedStarts({ calls: this.#calls, unitDirectory, log });
-    this.#execWaits = new ExecWaits({
+    this.#skips = new SkippedStartDetector({ calls: this.#calls, unitDirectory, log });
+    this.#execWaits = new ExecWaiter({
       skips: this.#skips,
       mainPid: (unit) => this.#reader.mainPid(unit),
       isBeforeExec,
@@ -146,7 +146,7 @@ class LocalSystemd implements Systemd {
     if (names.length === 0) return [];
     // ListUnitsByNames would load the units. Names work as patterns, even with a backslash.
     const answer = await this.#calls.call('ListUnitsByPatterns', 'asas', [[], names]);
-    return new UnitRows().decode(answer).map(({ unit }) => unit);
+    return new UnitListDecoder().decode(answer).map(({ unit }) => unit);
   }
 
   async #fetchUnits(): Promise<readonly LoadedUnit[]> {
@@ -314,7 +314,7 @@ class LocalSystemd implements Systemd {
     await this.#rejectHostUnit(name);
     this.#execWaits.requesting(name, type);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
-    if (isEnding()) await outlastGuard(this.#calls, this.#clock, isEnding);
+    if (isEnding()) await waitForOldGuardToEnd(this.#calls, this.#clock, isEnding);
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
@@ -362,7 +362,7 @@ class LocalSystemd implements Systemd {
   async #readHostDirectories(): Promise<readonly string[]> {
     try {
       const loadPath = asArray(await this.#calls.managerProperty('UnitPath')).map(asString);
-      const foreign = foreignDirectories(loadPath, this.#units.files.directory);
+      const foreign = hostUnitDirectories(loadPath, this.#units.files.directory);
       if (foreign.length === loadPath.length) {
         this.#log.error(
           { directory: this.#units.files.directory, loadPath },
@@ -380,7 +380,7 @@ class LocalSystemd implements Systemd {
     if (signal.member === 'NameOwnerChanged') this.#onNewPeer();
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
-    if (asString(unit).startsWith(checkPrefix)) return;
+    if (asString(unit).startsWith(checkUnitPrefix)) return;
     this.timers.jobEnded(asString(unit));
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
     for (const end of ends) this.#execWaits.ended(end);

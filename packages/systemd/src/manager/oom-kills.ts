@@ -3,7 +3,7 @@ import { parseRecord, withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
-import { plainOutputEnvironment } from './program.ts';
+import { plainOutputEnvironment } from './journalctl.ts';
 
 export interface OomKillOptions {
   readonly manager: ManagerKind;
@@ -28,7 +28,7 @@ const pauseFactor = 10;
  * Counts each unit's OOM kills in this boot. It reads the journal, because the kernel's count is
  * lost with the cgroup. journalctl runs only after the kernel's count for the machine has grown.
  */
-export class OomKills {
+export class OomKillCounter {
   readonly #options: OomKillOptions;
   readonly #counts = new Map<string, number>();
   #cursor: string | null = null;

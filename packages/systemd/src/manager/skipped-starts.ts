@@ -9,7 +9,7 @@ import { serviceInterface, unitInterface } from '../dbus/unit-run.ts';
  * unloads the unit at once, just as if its program had run and ended. So a unit whose file has a
  * condition is kept loaded, with RefUnit, until the answer has been read.
  */
-export class SkippedStarts {
+export class SkippedStartDetector {
   readonly #calls: ManagerCalls;
   readonly #unitDirectory: string;
   readonly #log: Log;

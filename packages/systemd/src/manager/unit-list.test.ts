@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Clock, LoadedUnit } from '@muster/core';
-import { UnitList } from './unit-list.ts';
+import { UnitListCache } from './unit-list.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-exports-'));
 utimesSync(directory, 0, 0);
@@ -15,7 +15,7 @@ test.each([
   let second = 0;
   const clock = { now: () => 1_000_000, monotonic: () => second * 1000 } as Clock;
   const unit = { name: 'a.service', loadState: 'loaded', activeState, subState, job: null };
-  const list = new UnitList(directory, clock);
+  const list = new UnitListCache(directory, clock);
   const reads: number[] = [];
   const fetch = (): Promise<LoadedUnit[]> => {
     reads.push(second);

@@ -20,7 +20,7 @@ interface CachedList {
  * Returns the invocation id that systemd exports for journald while a unit is up, or null. This
  * reads a symbolic link and needs no D-Bus call.
  */
-export function exportedInvocation(exportDirectory: string, unit: string): string | null {
+export function readExportedInvocationId(exportDirectory: string, unit: string): string | null {
   try {
     return readlinkSync(`${exportDirectory}/invocation:${unit}`);
   } catch {
@@ -37,7 +37,7 @@ export function exportedInvocation(exportDirectory: string, unit: string): strin
  * Reading the time stamp costs PID 1 nothing. A list of 500 units takes 2 ms of this process and 1
  * ms of PID 1 and the bus.
  */
-export class UnitList {
+export class UnitListCache {
   readonly #exportDirectory: string;
   readonly #clock: Clock;
   #cached: CachedList | null = null;

@@ -1,13 +1,13 @@
 import type { LoadedUnit, RunTimes, UnitDetails, UnitRun } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
-import { readLoggedEnd } from '../commands/logged-end.ts';
+import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
-import { resultInterface } from '../dbus/unit-names.ts';
-import { readRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { busInterfaceWithResult } from '../dbus/unit-names.ts';
+import { readUnitRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
 import type { SystemdOptions } from './systemd-options.ts';
-import { exportedInvocation } from './unit-list.ts';
+import { readExportedInvocationId } from './unit-list.ts';
 
 interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock' | 'log'> {
   readonly calls: ManagerCalls;
@@ -34,10 +34,10 @@ export class UnitReader {
       units.map(({ name }) => name),
       async (name) => {
         const invocationId = isActive.has(name)
-          ? exportedInvocation(this.#options.exportDirectory, name)
+          ? readExportedInvocationId(this.#options.exportDirectory, name)
           : null;
         if (invocationId === null) return this.#run(name);
-        const result = resultInterface(name) === null ? null : 'success';
+        const result = busInterfaceWithResult(name) === null ? null : 'success';
         return { result, exit: null, invocationId };
       },
     );
@@ -69,13 +69,13 @@ export class UnitReader {
   }
 
   pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
-    return readLoggedEnd(this.#options, name, invocationId);
+    return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
   /** Returns 0 if the service has no main process. */
   async mainPid(name: string): Promise<number> {
     // Reading the property would load a service that has ended.
-    if (exportedInvocation(this.#options.exportDirectory, name) === null) return 0;
+    if (readExportedInvocationId(this.#options.exportDirectory, name) === null) return 0;
     return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
   }
 
@@ -100,7 +100,7 @@ export class UnitReader {
   }
 
   #run(name: string): Promise<UnitRun> {
-    return readRun(name, (from, property) => this.#calls.property(name, from, property));
+    return readUnitRun(name, (from, property) => this.#calls.property(name, from, property));
   }
 
   /**

@@ -1,8 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { messageOf, sampleKeptMs, SystemdUnavailableError } from '@muster/core';
 import type { UnitCounters, UseSample } from '@muster/core';
-import { countsMemory, managerCgroup, readCounters, unitCgroups } from './cgroup-counters.ts';
-import { OomKills } from './oom-kills.ts';
+import {
+  hasMemoryController,
+  managerCgroup,
+  readCgroupCounters,
+  unitCgroups,
+} from './cgroup-counters.ts';
+import { OomKillCounter } from './oom-kills.ts';
 import type { OomKillOptions } from './oom-kills.ts';
 
 const unitsInOneTurn = 50;
@@ -12,13 +17,13 @@ export class UseMeter {
   /** Returns the names of the units to measure. */
   units: () => readonly string[] = () => [];
   readonly #options: OomKillOptions;
-  readonly #oomKills: OomKills;
+  readonly #oomKills: OomKillCounter;
   #sample: Promise<UseSample> | null = null;
   #keptUntil = 0;
 
   constructor(options: OomKillOptions) {
     this.#options = options;
-    this.#oomKills = new OomKills(options);
+    this.#oomKills = new OomKillCounter(options);
   }
 
   /** Samples all services, and other units that have a cgroup. @throws {SystemdUnavailableError} */
@@ -40,13 +45,13 @@ export class UseMeter {
     if (names.length === 0) return { at: clock.monotonic(), units: [] };
     const top = managerCgroup(`${root}/sys/fs/cgroup`, manager);
     // Without the memory controller, systemd does not log OOM kills.
-    const kills = countsMemory(top) ? await this.#oomKills.read() : null;
+    const kills = hasMemoryController(top) ? await this.#oomKills.read() : null;
     const cgroups = new Map(unitCgroups(top));
     const at = clock.monotonic();
     const units: UnitCounters[] = [];
     for (const unit of names.filter((name) => cgroups.has(name) || name.endsWith('.service'))) {
       const oomKills = kills === null ? null : (kills.get(unit) ?? 0);
-      units.push({ unit, ...readCounters(cgroups.get(unit)), oomKills });
+      units.push({ unit, ...readCgroupCounters(cgroups.get(unit)), oomKills });
       if (units.length % unitsInOneTurn === 0) await nextTurn();
     }
     return { at, units };

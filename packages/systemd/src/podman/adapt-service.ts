@@ -19,7 +19,10 @@ const dependencies = ['Requires', 'Requisite', 'BindsTo', 'Wants', 'After', 'Req
  * that units share no file, and does not depend on image services, so that it needs no registry.
  * @param generated - the text of each generated service, including `unit`
  */
-export function adaptService(unit: string, generated: ReadonlyMap<string, string>): string {
+export function mergeGeneratedServices(
+  unit: string,
+  generated: ReadonlyMap<string, string>,
+): string {
   const own = parseUnitFile(generated.get(unit) ?? '');
   const servicesWith = (section: RegExp): string[] =>
     [...generated].filter(([, text]) => section.test(text)).map(([name]) => name);

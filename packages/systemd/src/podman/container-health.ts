@@ -4,9 +4,9 @@ import { runProgram } from '../programs/run-program.ts';
 import { PodmanError } from './podman-error.ts';
 
 /** A container's health. `unchecked` means it has no check, and `absent` that it is not running. */
-export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
+export type ContainerHealthStatus = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
 
-type Verdicts = ReadonlyMap<string, Verdict>;
+type StatusByUnit = ReadonlyMap<string, ContainerHealthStatus>;
 
 const format = '{{index .Labels "PODMAN_SYSTEMD_UNIT"}} {{.Status}}';
 const timeoutMs = 10_000;
@@ -19,14 +19,14 @@ export class ContainerHealth {
   readonly #env: Environment;
   readonly #closed = new AbortController();
   /** The running `podman ps` calls, by global arguments, since these may name another storage. */
-  readonly #open = new Map<string, Promise<Verdicts>>();
+  readonly #open = new Map<string, Promise<StatusByUnit>>();
 
   constructor(env: Environment) {
     this.#env = env;
   }
 
   /** Returns the health of a unit's container. @throws {PodmanError} */
-  async verdictOn(unit: string, text: string): Promise<Verdict> {
+  async verdictOn(unit: string, text: string): Promise<ContainerHealthStatus> {
     const hasArguments = /^(?:GlobalArgs|ContainersConfModule)=/m.test(text);
     const args = hasArguments ? (neededImages(parseUnitFile(text), unit)[0]?.globalArgs ?? []) : [];
     const key = JSON.stringify(args);
@@ -39,17 +39,19 @@ export class ContainerHealth {
     this.#closed.abort();
   }
 
-  async #list(args: readonly string[]): Promise<Verdicts> {
+  async #list(args: readonly string[]): Promise<StatusByUnit> {
     const options = { env: this.#env, timeoutMs, signal: this.#closed.signal };
     const command = ['podman', ...args, 'ps', '--format', format];
     const { status, stdout, errorText } = await runProgram(command, options);
     if (status !== 0) throw new PodmanError(`podman ps failed: ${errorText.trim().slice(0, 200)}`);
-    return new Map(stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', verdictIn(line)]));
+    return new Map(
+      stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', parseHealthStatus(line)]),
+    );
   }
 }
 
 /** Parses the health from a line of `podman ps` that ends like `Up 22 seconds (unhealthy)`. */
-function verdictIn(line: string): Verdict {
+function parseHealthStatus(line: string): ContainerHealthStatus {
   const known = ['healthy', 'unhealthy', 'starting'] as const;
   return known.find((verdict) => line.endsWith(`(${verdict})`)) ?? 'unchecked';
 }

@@ -11,10 +11,10 @@ import { join } from 'node:path';
 import { generatorInput, generatorRefusal, noQuadlet, parseUnitFile } from '@muster/core';
 import type { QuadletSource } from '@muster/core';
 import { markGenerated } from '../files/generated-text.ts';
-import { writingTo } from '../files/replace-file.ts';
+import { withWriteErrorPath } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions } from '../programs/run-program.ts';
-import { adaptService } from './adapt-service.ts';
+import { mergeGeneratedServices } from './adapt-service.ts';
 import { PodmanError } from './podman-error.ts';
 
 /** Returns the path of podman's generator, or null if it is missing or masked. */
@@ -60,7 +60,7 @@ export async function generateService(
   const files = generatorInput(parseUnitFile(text), unit);
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   try {
-    writingTo(directory, () => {
+    withWriteErrorPath(directory, () => {
       remove();
       for (const each of [input, output]) mkdirSync(each, { recursive: true, mode: 0o700 });
       for (const [name, content] of files) writeFileSync(join(input, name), content);
@@ -75,7 +75,7 @@ export async function generateService(
           `podman made no service of one of ${[...files.keys()].join(', ')}: it may be too old`,
       );
     }
-    const service = adaptService(unit, services);
+    const service = mergeGeneratedServices(unit, services);
     if (service.includes(directory)) {
       throw new PodmanError('it names a relative path: write the full path that it has here');
     }

@@ -27,7 +27,7 @@ interface Pull {
  * Pulls images in transient services, which outlive musterd. The name of a service follows from the
  * image and its options. So all units share one pull, and the next musterd finds it.
  */
-export class ImagePulls {
+export class ImagePuller {
   readonly #options: PullOptions;
   readonly #pulls = new Map<string, Pull>();
 
@@ -88,7 +88,9 @@ export class ImagePulls {
     const said = await readFile(log, 'utf8').catch(() => '');
     await rm(log, { force: true });
     if (ran.status === 0) return;
-    throw new PodmanError(`cannot pull ${image.source}: ${failureReason(said || ran.errorText)}`);
+    throw new PodmanError(
+      `cannot pull ${image.source}: ${pullFailureReason(said || ran.errorText)}`,
+    );
   }
 }
 
@@ -103,7 +105,7 @@ function runArguments(service: string, image: NeededImage, log: string): string[
 }
 
 /** Returns podman's error without the steps that only repeat the name of the image. */
-export function failureReason(errorOutput: string): string {
+export function pullFailureReason(errorOutput: string): string {
   return errorOutput
     .slice(Math.max(0, errorOutput.search(/^Error: /m)))
     .replace(/^Error: /, '')

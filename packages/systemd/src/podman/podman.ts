@@ -6,9 +6,9 @@ import { machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { generateService } from './generator.ts';
-import { ImagePulls } from './image-pulls.ts';
+import { ImagePuller } from './image-pulls.ts';
 import { PodmanError } from './podman-error.ts';
-import { StoredImages } from './stored-images.ts';
+import { BundledImageLoader } from './stored-images.ts';
 
 interface PodmanOptions {
   readonly manager: ManagerKind;
@@ -25,8 +25,8 @@ export class Podman implements Containers {
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
   readonly #turns = new Mutex();
-  readonly #pulls: ImagePulls;
-  readonly #stored: StoredImages;
+  readonly #pulls: ImagePuller;
+  readonly #stored: BundledImageLoader;
   /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
 
@@ -35,8 +35,8 @@ export class Podman implements Containers {
     // Each running pull listens to this signal.
     setMaxListeners(Infinity, signal);
     this.#options = options;
-    this.#stored = new StoredImages({ env: options.env, timeoutMs: Infinity, signal });
-    this.#pulls = new ImagePulls({
+    this.#stored = new BundledImageLoader({ env: options.env, timeoutMs: Infinity, signal });
+    this.#pulls = new ImagePuller({
       ...options,
       directory: join(options.directory, 'pulls'),
       signal,

@@ -3,13 +3,13 @@ import type { QuadletSource } from '@muster/core';
 import { storedImageRepository } from '@muster/core/files';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
-import { failureReason } from './image-pulls.ts';
+import { pullFailureReason } from './image-pulls.ts';
 import { PodmanError } from './podman-error.ts';
 
 type Stored = NonNullable<QuadletSource['storedImage']>;
 
 /** Loads images from units' trees into podman, and removes those whose tree has been deleted. */
-export class StoredImages {
+export class BundledImageLoader {
   readonly #options: ProgramOptions;
   /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
   readonly #turns = new Mutex();
@@ -28,7 +28,7 @@ export class StoredImages {
       const id = pulled.stdout.trim().split('\n').at(-1) ?? '';
       const ran = pulled.status === 0 ? await image('tag', '--', id, name) : pulled;
       if (ran.status !== 0)
-        throw new PodmanError(`cannot load ${source}: ${failureReason(ran.errorText)}`);
+        throw new PodmanError(`cannot load ${source}: ${pullFailureReason(ran.errorText)}`);
       // If a removal fails, as for an image that a container uses, the next load tries again.
       const listed = await image('list', '--format={{.Repository}}:{{.Tag}}');
       for (const each of listed.stdout.split('\n')) {

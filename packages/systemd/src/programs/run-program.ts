@@ -56,7 +56,7 @@ export function startProgram(
   return spawn(program, args, { ...options, stdio, env: { ...env, NOTIFY_SOCKET: undefined } });
 }
 
-/** Starts a program as `startProgram` does, and collects its output until it ends. Never rejects. */
+/** Starts a program like `startProgram`, and collects its output until it ends. Never rejects. */
 export async function runProgram(
   command: readonly string[],
   options: ProgramOptions,

@@ -1,16 +1,21 @@
 import { backoffMs, messageOf, RunRefusedError, SystemdRefusedError } from '@muster/core';
 import type { RunHandle, RunRequest, RunResult } from '@muster/core';
-import { readLoggedEnd } from '../commands/logged-end.ts';
-import { runJournal } from './run-journal.ts';
-import { writeNote } from './run-notes.ts';
-import type { Note, StopReason } from './run-notes.ts';
-import { resultOf } from './run-result.ts';
-import { sideName, withSupervision } from './run-services.ts';
+import { readRunResultFromJournal } from '../commands/journal-result.ts';
+import { followRunJournal } from './run-journal.ts';
+import { saveRunState } from './run-notes.ts';
+import type { RunStopReason, SavedRunState } from './run-notes.ts';
+import { deriveRunResult } from './run-result.ts';
+import { helperUnitName, withRunSupervision } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
-import { holdInput, inputScope, removeSockets, RunStreams } from './run-streams.ts';
+import {
+  inputHolderScopeName,
+  keepInputSocketOpen,
+  removeRunSockets,
+  RunStreams,
+} from './run-streams.ts';
 import { openTerminal } from './run-terminal.ts';
 import type { Terminal } from './run-terminal.ts';
-import type { RunParts } from './run-units.ts';
+import type { RunDependencies } from './run-units.ts';
 
 interface Start {
   readonly request: RunRequest;
@@ -29,9 +34,9 @@ export class LocalRun {
   readonly begun: Promise<void>;
   /** Resolves when the run has ended and been cleaned up, or when musterd shuts down. */
   readonly result: Promise<RunResult>;
-  readonly #parts: RunParts;
+  readonly #parts: RunDependencies;
   readonly #directory: string;
-  #note: Note;
+  #note: SavedRunState;
   #streams: RunStreams | undefined;
   #terminal: Terminal | undefined;
   #inputHeld: Promise<void> | undefined;
@@ -45,7 +50,7 @@ export class LocalRun {
   #since: number;
 
   /** @param start - omitted when taking over a run from an earlier musterd */
-  constructor(parts: RunParts, directory: string, note: Note, start?: Start) {
+  constructor(parts: RunDependencies, directory: string, note: SavedRunState, start?: Start) {
     this.#parts = parts;
     this.#directory = directory;
     this.#note = note;
@@ -55,11 +60,11 @@ export class LocalRun {
     this.result = this.begun.then(() => this.#follow());
   }
 
-  get note(): Note {
+  get note(): SavedRunState {
     return this.#note;
   }
 
-  stop(reason: StopReason): void {
+  stop(reason: RunStopReason): void {
     this.#streams?.dropInput();
     if ((this.#note.stopped ?? this.#note.result) === undefined) this.#update({ stopped: reason });
     this.wake();
@@ -83,7 +88,7 @@ export class LocalRun {
     return {
       unit,
       isNew: isFirst && this.#note.isJoined !== true,
-      output: streams?.output ?? runJournal(this.#parts, reading),
+      output: streams?.output ?? followRunJournal(this.#parts, reading),
       result: this.result,
       write: async (data) => streams?.write(data),
       endInput: () => void (this.#terminal ? streams?.write(endOfText) : streams?.endInput()),
@@ -127,10 +132,10 @@ export class LocalRun {
   async #prepareCopy(request: RunRequest, { copy, prepare, remove }: RunServices): Promise<void> {
     const { units } = this.#parts;
     const { service } = this.#note;
-    units.write(service, withSupervision(copy, request, await this.#openStreams(request)));
-    if (remove !== undefined) units.write(sideName(service, 'remove'), remove);
+    units.write(service, withRunSupervision(copy, request, await this.#openStreams(request)));
+    if (remove !== undefined) units.write(helperUnitName(service, 'remove'), remove);
     if (prepare !== undefined) {
-      const name = sideName(service, 'prepare');
+      const name = helperUnitName(service, 'prepare');
       units.write(name, prepare);
       await units.start(name);
       await units.untilEnded(name);
@@ -147,10 +152,10 @@ export class LocalRun {
       const { service } = this.#note;
       return this.#streams.listen(this.#directory, async (socket) => {
         if (this.#note.result !== undefined) return;
-        await (this.#inputHeld = holdInput(this.#parts, service, socket));
+        await (this.#inputHeld = keepInputSocketOpen(this.#parts, service, socket));
       });
     }
-    const holder = sideName(this.#note.service, 'terminal');
+    const holder = helperUnitName(this.#note.service, 'terminal');
     this.#terminal = await openTerminal(this.#parts, holder, terminal, this.#streams);
     return this.#terminal.lines;
   }
@@ -208,13 +213,13 @@ export class LocalRun {
     let end = loaded.invocationId === invocation ? loaded : null;
     // Only jobs use the journal, which has no exit status for a command that someone else stopped.
     if (end === null && kind === 'job' && invocation !== undefined)
-      end = await readLoggedEnd(this.#parts, service, invocation);
+      end = await readRunResultFromJournal(this.#parts, service, invocation);
     const isExecuted =
       kind === 'job' ||
       (await units.ofService(service, 'Type')) !== 'exec' ||
       (await units.ofUnit(service, 'ActiveEnterTimestampMonotonic')) !== 0;
     const isWatched = this.#isWatched && invocation === undefined;
-    return resultOf(this.#note, end, { isWatched, isExecuted, isDown });
+    return deriveRunResult(this.#note, end, { isWatched, isExecuted, isDown });
   }
 
   async #clear(): Promise<void> {
@@ -224,10 +229,10 @@ export class LocalRun {
       await units.remove(service);
       await this.#removeContainer();
       for (const role of ['prepare', 'remove', 'terminal'] as const)
-        await units.remove(sideName(service, role));
+        await units.remove(helperUnitName(service, role));
       await this.#inputHeld;
-      await units.remove(inputScope(service));
-      removeSockets(this.#directory);
+      await units.remove(inputHolderScopeName(service));
+      removeRunSockets(this.#directory);
     }
     if (this.#isHeld) await units.release(service);
     this.#update({ clearedAt: Math.ceil(clock.monotonic()) });
@@ -235,7 +240,7 @@ export class LocalRun {
 
   async #removeContainer(): Promise<void> {
     const { units, log } = this.#parts;
-    const name = sideName(this.#note.service, 'remove');
+    const name = helperUnitName(this.#note.service, 'remove');
     if (this.#note.kind === 'job' || !units.has(name)) return;
     try {
       await units.start(name);
@@ -259,10 +264,10 @@ export class LocalRun {
   }
 
   /** Updates the note. A failed write, as on a full /run, must not prevent a stop or a cleanup. */
-  #update(change: Partial<Note>): void {
+  #update(change: Partial<SavedRunState>): void {
     this.#note = { ...this.#note, ...change };
     try {
-      writeNote(this.#directory, this.#note);
+      saveRunState(this.#directory, this.#note);
     } catch (err) {
       this.#parts.log.warn({ err }, 'cannot save the state of a run for the next musterd');
     }

@@ -11,9 +11,9 @@ import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
 import { MachineRunner, removeRuns } from './machine-runner.ts';
-import { writeNote } from './run-notes.ts';
+import { saveRunState } from './run-notes.ts';
 import { RunStreams } from './run-streams.ts';
-import { RunUnits } from './run-units.ts';
+import { RunUnitManager } from './run-units.ts';
 
 jest.setTimeout(120_000);
 
@@ -81,9 +81,9 @@ type Step = 'hold' | 'start' | 'stop' | 'remove' | 'release';
 /** The runner does nothing more after this step, and loses its connections, as if it were killed. */
 async function dieAfter(step: Step, first: RunRequest): Promise<void> {
   const listen = jest.spyOn(RunStreams.prototype, 'listen');
-  const units = await new Promise<RunUnits>((resolve, reject) => {
-    const spy = jest.spyOn(RunUnits.prototype, step);
-    spy.mockImplementation(async function (this: RunUnits, name: string): Promise<void> {
+  const units = await new Promise<RunUnitManager>((resolve, reject) => {
+    const spy = jest.spyOn(RunUnitManager.prototype, step);
+    spy.mockImplementation(async function (this: RunUnitManager, name: string): Promise<void> {
       spy.mockRestore();
       await this[step](name);
       resolve(this);
@@ -203,7 +203,7 @@ function suite(): void {
     await finish(run);
     await runner.close();
     const note = { unit: first.unit, service: run.unit, kind: 'nohup', credentials: [] } as const;
-    writeNote(path(`runs/${first.id}`), note);
+    saveRunState(path(`runs/${first.id}`), note);
     runner = openRunner();
     expect(await (await runner.open(first)).result).toMatchObject({ type: 'unknown' });
     expect(readFileSync(path('noted'), 'utf8')).toBe('\n');

@@ -7,14 +7,14 @@ import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { Inhibitor } from '../host/host-system.ts';
 import { LocalRun } from './local-run.ts';
-import { planRun, requestProblem } from './plan-run.ts';
-import type { PlanParts } from './plan-run.ts';
-import { readNote, writeNote } from './run-notes.ts';
-import type { Note } from './run-notes.ts';
-import { stopLimitMs } from './run-services.ts';
-import { RunUnits } from './run-units.ts';
+import { planRun, validateRunRequest } from './plan-run.ts';
+import type { RunPlanDependencies } from './plan-run.ts';
+import { loadRunState, saveRunState } from './run-notes.ts';
+import type { SavedRunState } from './run-notes.ts';
+import { runStopTimeoutMs } from './run-services.ts';
+import { RunUnitManager } from './run-units.ts';
 
-interface RunnerOptions extends Omit<PlanParts, 'units'> {
+interface RunnerOptions extends Omit<RunPlanDependencies, 'units'> {
   readonly bootId: string;
   /** Called repeatedly while musterd's shutdown waits for attached runs to end. */
   readonly whileStopping: () => void;
@@ -27,7 +27,7 @@ const resultKeptMs = 10 * 60_000;
 
 /** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
 export class MachineRunner implements Runner {
-  readonly #parts: PlanParts & RunnerOptions;
+  readonly #parts: RunPlanDependencies & RunnerOptions;
   readonly #directory: string;
   readonly #runs = new Map<string, LocalRun>();
   /** Admits requests one at a time, so that two with the same id cannot both start a run. */
@@ -38,14 +38,14 @@ export class MachineRunner implements Runner {
 
   /** Takes over the runs of an earlier musterd. */
   constructor(options: RunnerOptions) {
-    this.#parts = { ...options, units: new RunUnits(options) };
+    this.#parts = { ...options, units: new RunUnitManager(options) };
     this.#directory = join(options.directory, 'runs');
     // Each finished run listens to this signal for as long as its result is kept.
     setMaxListeners(Infinity, this.#parts.units.closed);
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       const directory = join(this.#directory, id);
       try {
-        const note = readNote(directory);
+        const note = loadRunState(directory);
         if (note === null) this.#forget(id);
         else void this.#keep(id, new LocalRun(this.#parts, directory, note));
       } catch (err) {
@@ -55,7 +55,7 @@ export class MachineRunner implements Runner {
   }
 
   async open(request: RunRequest): Promise<RunHandle> {
-    const problem = requestProblem(request);
+    const problem = validateRunRequest(request);
     if (problem !== null) throw new RunRefusedError('invalid-run', problem);
     if (request.bootId !== this.#parts.bootId)
       throw new RunRefusedError('other-boot', 'the machine has rebooted since the request');
@@ -117,7 +117,7 @@ export class MachineRunner implements Runner {
     const { clock, units, whileStopping } = this.#parts;
     const runs = this.#going().filter(({ note }) => note.kind === 'attached');
     for (const run of runs) run.stop('hangup');
-    const deadline = clock.monotonic() + 2 * stopLimitMs;
+    const deadline = clock.monotonic() + 2 * runStopTimeoutMs;
     while (runs.some(({ note }) => note.clearedAt === undefined) && clock.monotonic() < deadline) {
       whileStopping();
       await clock.sleep(50, units.closed);
@@ -144,7 +144,7 @@ export class MachineRunner implements Runner {
       const limit = timeoutMs === undefined ? {} : { deadline: Math.ceil(now + timeoutMs) };
       const note = { ...plan.note, ...limit };
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      writeNote(directory, note);
+      saveRunState(directory, note);
       const run = new LocalRun(this.#parts, directory, note, { request, services: plan.services });
       void this.#keep(id, run);
       return run;
@@ -156,7 +156,7 @@ export class MachineRunner implements Runner {
   }
 
   /** Limits a confined project's runs, jobs included, so that it leaves room for admins. */
-  #assertRoomFor({ project }: Note): void {
+  #assertRoomFor({ project }: SavedRunState): void {
     const runs = this.#going().filter(({ note }) => note.project === project);
     if (project === undefined || runs.length < maxRunsOfProject) return;
     throw new RunRefusedError(
@@ -192,9 +192,9 @@ export class MachineRunner implements Runner {
 /** Stops and forgets all runs, for a machine that leaves its cluster. musterd must not run. */
 export async function removeRuns(options: CheckCommandOptions): Promise<void> {
   const all = join(options.directory, 'runs');
-  const parts = { ...options, units: new RunUnits(options) };
+  const parts = { ...options, units: new RunUnitManager(options) };
   const ends = (existsSync(all) ? readdirSync(all) : []).map(async (id) => {
-    const note = readNote(join(all, id));
+    const note = loadRunState(join(all, id));
     if (note === null) return;
     await new LocalRun(parts, join(all, id), { ...note, stopped: 'request' }).result;
   });

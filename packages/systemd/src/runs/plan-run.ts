@@ -12,14 +12,19 @@ import { asArray, asString } from '../dbus/dbus-values.ts';
 import { unitType } from '../dbus/unit-names.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';
-import { readOwnFile } from '../files/unit-files.ts';
-import { containerServices, containerSource } from './run-container.ts';
-import type { Note } from './run-notes.ts';
-import { leaseOptions, runName, serviceCopy, sideName } from './run-services.ts';
+import { readManagedUnitFile } from '../files/unit-files.ts';
+import { quadletFileForRun, splitContainerServices } from './run-container.ts';
+import type { SavedRunState } from './run-notes.ts';
+import {
+  deriveRunService,
+  helperUnitName,
+  leaseBindingOptions,
+  runServiceName,
+} from './run-services.ts';
 import type { RunServices } from './run-services.ts';
-import type { RunParts, RunUnits } from './run-units.ts';
+import type { RunDependencies, RunUnitManager } from './run-units.ts';
 
-export interface PlanParts extends RunParts {
+export interface RunPlanDependencies extends RunDependencies {
   readonly containers: Pick<Containers, 'generate'>;
   /** Returns the stored text of a container, with the paths that its files have here. */
   readonly quadletText: (unit: string, hash: string) => Promise<string>;
@@ -32,7 +37,7 @@ export interface PlanParts extends RunParts {
 
 /** What a `musterctl run` will execute. `services` is omitted if it starts an existing job. */
 export interface RunPlan {
-  readonly note: Note;
+  readonly note: SavedRunState;
   readonly services?: RunServices;
 }
 
@@ -41,7 +46,7 @@ const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
 /** Returns an error message if the request is invalid on any machine, otherwise null. */
-export function requestProblem({ id, unit, work, terminal, nohup }: RunRequest): string | null {
+export function validateRunRequest({ id, unit, work, terminal, nohup }: RunRequest): string | null {
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
     return `${JSON.stringify(unit)} is not the name of a unit or an instance`;
@@ -60,7 +65,7 @@ export function requestProblem({ id, unit, work, terminal, nohup }: RunRequest):
  * @param tag - makes the name of the copy unique
  */
 export async function planRun(
-  parts: PlanParts,
+  parts: RunPlanDependencies,
   request: RunRequest,
   tag: string,
 ): Promise<RunPlan> {
@@ -86,11 +91,11 @@ export async function planRun(
     return { note: { ...common, kind: 'job', service: unit, credentials: [], before } };
   }
   const text = isGenerated(written) ? await parts.quadletText(unit, hash) : written;
-  const service = runName(unit, tag);
-  if (sideName(service, 'terminal').length > maxNameLength)
+  const service = runServiceName(unit, tag);
+  if (helperUnitName(service, 'terminal').length > maxNameLength)
     refuse(`the name of ${unit} leaves no room for that of a copy: choose a shorter instance`);
   const services = await derive(parts, request, { unit, hash, text, service });
-  const lease = isLeaseBound(unit, text) ? leaseOptions(unit, parts.directory) : [];
+  const lease = isLeaseBound(unit, text) ? leaseBindingOptions(unit, parts.directory) : [];
   const credentials = factsOf(unit, text).credentials.map(({ name }) => name);
   const kind = request.nohup ? 'nohup' : 'attached';
   return {
@@ -100,7 +105,7 @@ export async function planRun(
 }
 
 async function derive(
-  { units, containers }: PlanParts,
+  { units, containers }: RunPlanDependencies,
   request: RunRequest,
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
 ): Promise<RunServices> {
@@ -112,18 +117,18 @@ async function derive(
   const original = { unit, file, user, slice };
   const type = quadletTypeIn(file);
   if (type === null) {
-    const copy = serviceCopy(original, request);
+    const copy = deriveRunService(original, request);
     if (lastOption(copy, 'Service', 'ExecStart') === null) refuse(`${unit} has no ExecStart=`);
     return { copy };
   }
   if (type !== 'container') refuse(`${unit} comes from a .${type} file: name a container`);
-  const source = serializeUnitFile(containerSource(original, request, service));
+  const source = serializeUnitFile(quadletFileForRun(original, request, service));
   const generated = await containers.generate({ unit: service, hash, text: source });
-  return containerServices(parseUnitFile(generated), request, service);
+  return splitContainerServices(parseUnitFile(generated), request, service);
 }
 
 async function checkJob(
-  units: RunUnits,
+  units: RunUnitManager,
   unit: string,
   { text, isTimer }: { readonly text: string; readonly isTimer: boolean },
 ): Promise<void> {
@@ -136,8 +141,8 @@ async function checkJob(
     refuse(`${unit} has RemainAfterExit=yes and is still active: musterctl stop ${unit} first`);
 }
 
-function ownFile(units: RunUnits, unit: string): { hash: string; text: string } {
-  const file = readOwnFile(units.pathOf(unit));
+function ownFile(units: RunUnitManager, unit: string): { hash: string; text: string } {
+  const file = readManagedUnitFile(units.pathOf(unit));
   if (file !== null) return file;
   throw new RunRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);
 }

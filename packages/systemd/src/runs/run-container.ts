@@ -1,9 +1,9 @@
 import { embeddedPrefix, optionValues, parseUnitName } from '@muster/core';
 import type { RunRequest, UnitFile, UnitOption } from '@muster/core';
 import { withSharedLabel } from '@muster/core/files';
-import { deriveCopy, withNamesOf } from '../commands/service-copy.ts';
-import type { Original } from '../commands/service-copy.ts';
-import { mountsOf, optionsOf, quoteWords } from './run-services.ts';
+import { deriveService, expandNameSpecifiers } from '../commands/service-copy.ts';
+import type { OriginalService } from '../commands/service-copy.ts';
+import { mountDependenciesOf, parseOptionLines, quoteExecWords } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
 
 /** The options that a run does not inherit: those unique to one container, and supervision. */
@@ -14,14 +14,18 @@ const ownArgument =
 const ownSwitch = /^(?:-[Pdit]+|--(?:publish-all|detach|tty|interactive)(?:=.*)?)$/;
 
 /** Returns the Quadlet file from which podman's generator makes the service `copy`. */
-export function containerSource(original: Original, request: RunRequest, copy: string): UnitFile {
+export function quadletFileForRun(
+  original: OriginalService,
+  request: RunRequest,
+  copy: string,
+): UnitFile {
   const { unit, file } = original;
   const { work, terminal, nohup } = request;
   const kept = file.options
     .filter(({ section, name }) => section === 'Container' && !ownOptions.test(name))
     .filter(({ name }) => name !== 'Exec' || work.type !== 'command')
     .flatMap(withoutOwn)
-    .map((option) => ({ ...option, value: withNamesOf(unit, option.value) }));
+    .map((option) => ({ ...option, value: expandNameSpecifiers(unit, option.value) }));
   const args = [
     // A pull could bring another version, and a log driver would store all output a second time.
     '--pull=never --log-driver=none --no-healthcheck --env=MUSTER_EPOCH',
@@ -30,12 +34,12 @@ export function containerSource(original: Original, request: RunRequest, copy: s
     ...(terminal === undefined ? [] : ['--tty --env=TERM']),
   ];
   const name = parseUnitName(copy).prefix.replace(/[^\w.-]/g, '_');
-  const added = [...mountsOf(file), ...optionsOf('Service', ['Type=oneshot'])];
+  const added = [...mountDependenciesOf(file), ...parseOptionLines('Service', ['Type=oneshot'])];
   return {
     options: [
-      ...deriveCopy(original, added).options,
+      ...deriveService(original, added).options,
       ...kept,
-      ...optionsOf('Container', [`ContainerName=${name}`, `PodmanArgs=${args.join(' ')}`]),
+      ...parseOptionLines('Container', [`ContainerName=${name}`, `PodmanArgs=${args.join(' ')}`]),
       ...file.options.filter(({ section }) => section.startsWith(embeddedPrefix)),
     ],
   };
@@ -69,13 +73,13 @@ function withoutAddresses(network: string): string {
  * Splits a generated service into the command and oneshots for its setup and cleanup. In one
  * service, those would print into the user's output, and could not start without musterd's sockets.
  */
-export function containerServices(
+export function splitContainerServices(
   generated: UnitFile,
   { work }: RunRequest,
   copy: string,
 ): RunServices {
   const shared = [
-    ...mountsOf(generated),
+    ...mountDependenciesOf(generated),
     ...generated.options.filter(
       ({ section, name }) =>
         section === 'Service' && !/^(?:Exec(?:St|Reload).*|Type|SuccessExitStatus)$/.test(name),
@@ -84,13 +88,16 @@ export function containerServices(
   const service = (commands: readonly string[], ...lines: string[]): UnitFile => ({
     options: [
       ...shared,
-      ...optionsOf('Service', [...commands.map((command) => `ExecStart=${command}`), ...lines]),
-    ].map((option) => ({ ...option, value: withNamesOf(copy, option.value) })),
+      ...parseOptionLines('Service', [
+        ...commands.map((command) => `ExecStart=${command}`),
+        ...lines,
+      ]),
+    ].map((option) => ({ ...option, value: expandNameSpecifiers(copy, option.value) })),
   });
   const commandsOf = (name: string): string[] => optionValues(generated, 'Service', name);
   const oneshot = (name: string): UnitFile =>
     service(commandsOf(name), 'Type=oneshot', 'TimeoutStartSec=60s');
-  const words = work.type === 'command' ? ` ${quoteWords(work.words)}` : '';
+  const words = work.type === 'command' ? ` ${quoteExecWords(work.words)}` : '';
   return {
     copy: service(commandsOf('ExecStart').map((command) => command + words)),
     ...(commandsOf('ExecStartPre').length > 0 ? { prepare: oneshot('ExecStartPre') } : {}),

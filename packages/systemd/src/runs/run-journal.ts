@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream';
 import type { RunOutput } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { startJournalctl } from '../manager/program.ts';
+import { startJournalctl } from '../manager/journalctl.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 
 interface Reading {
@@ -13,7 +13,7 @@ interface Reading {
 }
 
 /** Follows what a unit's processes log. After their end, a second reading gets the last lines. */
-export async function* runJournal(
+export async function* followRunJournal(
   { manager, env }: CheckCommandOptions,
   { unit, since, ended, detached }: Reading,
 ): AsyncGenerator<RunOutput> {

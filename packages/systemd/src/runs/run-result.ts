@@ -1,6 +1,6 @@
 import { failureText } from '@muster/core';
 import type { RunResult, UnitRun } from '@muster/core';
-import type { Note } from './run-notes.ts';
+import type { SavedRunState } from './run-notes.ts';
 
 /**
  * Derives the result of a `musterctl run` from what systemd knows.
@@ -8,8 +8,8 @@ import type { Note } from './run-notes.ts';
  * @param seen - whether no start can have been missed (`isWatched`), the program was executed
  * (`isExecuted`), and the service is no longer active (`isDown`)
  */
-export function resultOf(
-  { service, kind, stopped: ordered }: Note,
+export function deriveRunResult(
+  { service, kind, stopped: ordered }: SavedRunState,
   end: UnitRun | null,
   seen: Readonly<Record<'isWatched' | 'isExecuted' | 'isDown', boolean>>,
 ): RunResult {

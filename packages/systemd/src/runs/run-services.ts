@@ -1,9 +1,9 @@
 import { lastOption, optionValues, parseUnitFile, parseUnitName } from '@muster/core';
 import type { RunRequest, UnitFile, UnitOption } from '@muster/core';
-import { copyName, deriveCopy } from '../commands/service-copy.ts';
-import type { Original } from '../commands/service-copy.ts';
-import { runPrefix } from '../dbus/unit-names.ts';
-import { epochPath, escapeSpecifiers, guardName } from '../files/lease-binding.ts';
+import { derivedServiceName, deriveService } from '../commands/service-copy.ts';
+import type { OriginalService } from '../commands/service-copy.ts';
+import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { epochFilePath, escapeSpecifiers, leaseGuardUnitName } from '../files/lease-binding.ts';
 
 /** The services of a run. A container also has oneshots that create its volumes and remove it. */
 export interface RunServices {
@@ -13,23 +13,26 @@ export interface RunServices {
 }
 
 /** The time that a command gets between SIGTERM and SIGKILL. */
-export const stopLimitMs = 10_000;
+export const runStopTimeoutMs = 10_000;
 
-export function runName(unit: string, id: string): string {
-  return copyName(unit, `${runPrefix}${parseUnitName(unit).prefix.slice(0, 64)}-${id}`);
+export function runServiceName(unit: string, id: string): string {
+  return derivedServiceName(
+    unit,
+    `${runUnitPrefix}${parseUnitName(unit).prefix.slice(0, 64)}-${id}`,
+  );
 }
 
 /** Returns the name of a helper unit of a run's service. It has the same instance. */
-export function sideName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
-  return copyName(copy, `${parseUnitName(copy).prefix}-${role}`);
+export function helperUnitName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
+  return derivedServiceName(copy, `${parseUnitName(copy).prefix}-${role}`);
 }
 
-export function optionsOf(section: string, lines: readonly string[]): readonly UnitOption[] {
+export function parseOptionLines(section: string, lines: readonly string[]): readonly UnitOption[] {
   return parseUnitFile([`[${section}]`, ...lines].join('\n')).options;
 }
 
 /** Quotes words for `ExecStart=`, so that systemd expands nothing in them. */
-export function quoteWords(words: readonly string[]): string {
+export function quoteExecWords(words: readonly string[]): string {
   const escape = (text: string): string =>
     Buffer.from(text).toString('hex').replace(/../g, '\\x$&');
   return words
@@ -37,8 +40,8 @@ export function quoteWords(words: readonly string[]): string {
     .join(' ');
 }
 
-/** Derives the service that runs the command, without what `withSupervision` adds. */
-export function serviceCopy(original: Original, { work }: RunRequest): UnitFile {
+/** Derives the service that runs the command, without what `withRunSupervision` adds. */
+export function deriveRunService(original: OriginalService, { work }: RunRequest): UnitFile {
   const { file } = original;
   const commands =
     work.type === 'command'
@@ -47,22 +50,25 @@ export function serviceCopy(original: Original, { work }: RunRequest): UnitFile 
   const has = (option: RegExp): boolean => file.options.some(({ name }) => option.test(name));
   const lines = [
     ...commands.map((command) => `ExecStart=${command}`),
-    // A program's configuration may name the credentials by the path that they have in the original.
+    // A program's configuration may name the credentials by their path in the original unit.
     ...(has(/^(?:Load|Set|Import)Credential/) ? ['BindReadOnlyPaths=-%d:/run/credentials/%n'] : []),
     ...(has(/^NoExecPaths$/) ? ['ExecPaths=-/usr/bin/env'] : []),
   ];
-  return deriveCopy(original, [...mountsOf(file), ...optionsOf('Service', lines)]);
+  return deriveService(original, [
+    ...mountDependenciesOf(file),
+    ...parseOptionLines('Service', lines),
+  ]);
 }
 
 /** Builds the command line. `env` searches PATH, but a unit with its own root may lack `env`. */
 function commandLine(file: UnitFile, words: readonly string[]): string {
   const hasRoot = ['RootDirectory', 'RootImage'].some((name) => lastOption(file, 'Service', name));
   const isDirect = hasRoot && words[0]?.startsWith('/') === true;
-  return `${isDirect ? '' : '/usr/bin/env -- '}${quoteWords(words)}`;
+  return `${isDirect ? '' : '/usr/bin/env -- '}${quoteExecWords(words)}`;
 }
 
 /** Returns the dependencies on mounts. Without them a command could write below a mount point. */
-export function mountsOf({ options }: UnitFile): UnitOption[] {
+export function mountDependenciesOf({ options }: UnitFile): UnitOption[] {
   return options.flatMap((option) => {
     const { section, name, value } = option;
     if (section !== 'Unit') return [];
@@ -74,10 +80,12 @@ export function mountsOf({ options }: UnitFile): UnitOption[] {
 }
 
 /** Binds a run to the lease. The epoch file is optional, since it is removed with the original. */
-export function leaseOptions(unit: string, directory: string): UnitOption[] {
+export function leaseBindingOptions(unit: string, directory: string): UnitOption[] {
   return [
-    ...optionsOf('Unit', [`BindsTo=${guardName}`, `After=${guardName}`]),
-    ...optionsOf('Service', [`EnvironmentFile=-${escapeSpecifiers(epochPath(directory, unit))}`]),
+    ...parseOptionLines('Unit', [`BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`]),
+    ...parseOptionLines('Service', [
+      `EnvironmentFile=-${escapeSpecifiers(epochFilePath(directory, unit))}`,
+    ]),
   ];
 }
 
@@ -86,7 +94,7 @@ export function leaseOptions(unit: string, directory: string): UnitOption[] {
  * that any musterd can read the exit status.
  * @param streams - the lines that say where its input and output are
  */
-export function withSupervision(
+export function withRunSupervision(
   copy: UnitFile,
   { unit, timeoutMs }: RunRequest,
   streams: readonly string[],
@@ -97,11 +105,11 @@ export function withSupervision(
     `Type=${isList ? 'oneshot' : 'exec'}`,
     'RemainAfterExit=yes',
     'IgnoreSIGPIPE=no',
-    `TimeoutStopSec=${stopLimitMs}ms`,
+    `TimeoutStopSec=${runStopTimeoutMs}ms`,
     // musterd enforces the timeout itself. This slightly longer one applies if musterd is down.
     ...(timeoutMs === undefined ? [] : [`${limit}=${Math.ceil(timeoutMs) + 1000}ms`]),
     ...streams,
   ];
-  const description = optionsOf('Unit', [`Description=Run in a copy of ${unit}`]);
-  return { options: [...description, ...copy.options, ...optionsOf('Service', lines)] };
+  const description = parseOptionLines('Unit', [`Description=Run in a copy of ${unit}`]);
+  return { options: [...description, ...copy.options, ...parseOptionLines('Service', lines)] };
 }

@@ -9,7 +9,7 @@ import { parseUnitName } from '@muster/core';
 import type { RunOutput } from '@muster/core';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { startProgram } from '../programs/run-program.ts';
-import type { RunParts } from './run-units.ts';
+import type { RunDependencies } from './run-units.ts';
 
 /** How long to wait for output after the end, since another process may keep the socket open. */
 const lastOutputMs = 5_000;
@@ -21,7 +21,7 @@ const names = [
 ] as const;
 
 /** Removes the sockets of a run, which a musterd that has crashed leaves behind. */
-export function removeSockets(directory: string): void {
+export function removeRunSockets(directory: string): void {
   for (const [name] of names) rmSync(join(directory, name), { force: true });
 }
 
@@ -149,7 +149,7 @@ export class RunStreams {
   }
 }
 
-export function inputScope(copy: string): string {
+export function inputHolderScopeName(copy: string): string {
   return `${parseUnitName(copy).prefix}-input.scope`;
 }
 
@@ -158,12 +158,18 @@ export function inputScope(copy: string): string {
  * then waits to be stopped, and does not mistake truncated input for complete. The real end of the
  * input still arrives, because it is a shutdown(2). Never rejects.
  */
-export function holdInput(
-  { manager, env, log }: RunParts,
+export function keepInputSocketOpen(
+  { manager, env, log }: RunDependencies,
   copy: string,
   socket: Socket,
 ): Promise<void> {
-  const args = [`--${manager}`, '--scope', '--quiet', '--collect', `--unit=${inputScope(copy)}`];
+  const args = [
+    `--${manager}`,
+    '--scope',
+    '--quiet',
+    '--collect',
+    `--unit=${inputHolderScopeName(copy)}`,
+  ];
   const command = ['systemd-run', ...args, '/bin/sh', '-c', 'exec sleep infinity >&-'];
   const child = startProgram(command, { env, stdio: ['ignore', 'pipe', 'ignore', socket] });
   child.unref();

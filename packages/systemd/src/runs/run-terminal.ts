@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
 import { SystemdUnavailableError } from '@muster/core';
 import type { RunRequest, WindowSize } from '@muster/core';
-import { readErrorOutput } from '../manager/program.ts';
+import { readErrorOutput } from '../manager/journalctl.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import type { RunStreams } from './run-streams.ts';
-import type { RunParts } from './run-units.ts';
+import type { RunDependencies } from './run-units.ts';
 
 export interface Terminal {
   /** The unit-file lines that attach a service to the terminal. */
@@ -15,11 +15,12 @@ export interface Terminal {
 const openLimitMs = 30_000;
 
 /**
- * Opens a pseudo terminal through systemd-run, because Node cannot. It lasts until the unit `holder`
- * is stopped. The holder's session ends at once, so that the command can control the terminal.
+ * Opens a pseudo terminal through systemd-run, because Node cannot. It lasts until the unit
+ * `holder` is stopped. The holder's session ends at once, so that the command can control the
+ * terminal.
  */
 export async function openTerminal(
-  { manager, env, clock, units }: RunParts,
+  { manager, env, clock, units }: RunDependencies,
   holder: string,
   first: NonNullable<RunRequest['terminal']>,
   streams: RunStreams,

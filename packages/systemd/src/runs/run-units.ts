@@ -4,28 +4,28 @@ import { backoffMs, serializeUnitFile } from '@muster/core';
 import type { UnitFile, UnitRun } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { ReconnectingBus } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls } from '../dbus/manager-calls.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
-import { exitOf, readRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
+import { readUnitRun, serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 
-export interface RunParts extends CheckCommandOptions {
-  readonly units: RunUnits;
+export interface RunDependencies extends CheckCommandOptions {
+  readonly units: RunUnitManager;
 }
 
 /** A unit's progress. It is `waiting` if a job is queued, and `exited` if it remains active. */
 type Phase = 'waiting' | 'running' | 'exited' | 'down';
 
 /** The systemd operations that `musterctl run` needs. It connects to D-Bus on first use. */
-export class RunUnits {
+export class RunUnitManager {
   readonly #options: CheckCommandOptions;
   readonly #closed = new AbortController();
   /** The units kept loaded with RefUnit, once for each run. They are renewed after a reconnect. */
   readonly #held: string[] = [];
-  #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
+  #link: { readonly bus: ReconnectingBus; readonly calls: ManagerCalls } | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -85,7 +85,7 @@ export class RunUnits {
   }
 
   async phase(name: string): Promise<Phase> {
-    const [row] = new UnitRows().decode(
+    const [row] = new UnitListDecoder().decode(
       await this.#calls().call('ListUnitsByNames', 'as', [[name]]),
     );
     // systemd lists no row for a name that it does not accept.
@@ -102,16 +102,16 @@ export class RunUnits {
     return Buffer.isBuffer(id) ? id.toString('hex') : '';
   }
 
-  /** Like `readRun`, but also returns the exit status or signal of a successful run. */
+  /** Like `readUnitRun`, but also returns the exit status or signal of a successful run. */
   async end(name: string): Promise<UnitRun> {
     const read = (from: string, property: string): Promise<unknown> =>
       this.#calls().property(name, from, property);
     const [run, code, status] = await Promise.all([
-      readRun(name, read),
+      readUnitRun(name, read),
       read(serviceInterface, 'ExecMainCode'),
       read(serviceInterface, 'ExecMainStatus'),
     ]);
-    return { ...run, exit: run.exit ?? exitOf(Number(code), Number(status)) };
+    return { ...run, exit: run.exit ?? toProcessExit(Number(code), Number(status)) };
   }
 
   ofUnit(name: string, property: string): Promise<unknown> {
@@ -131,7 +131,7 @@ export class RunUnits {
     this.closed.throwIfAborted();
     if (this.#link !== null) return this.#link.calls;
     const { manager, env, clock, log } = this.#options;
-    const bus = new MessageBusLink({
+    const bus = new ReconnectingBus({
       address: defaultBusAddress(manager, env),
       clock,
       log,

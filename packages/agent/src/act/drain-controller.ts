@@ -1,20 +1,25 @@
 import { isActive } from '@muster/core';
 import type { AgentRegistry } from '@muster/core';
-import type { SortedTasks } from '../decide/hold-back.ts';
-import { endsUnit, nameUnusedAt, planLeave, unknownStanding } from '../decide/leave.ts';
-import type { DrainingCopy, LeavePlan } from '../decide/leave.ts';
+import {
+  dnsClientsGoneAt,
+  planDrains,
+  stopsOrRestartsUnit,
+  unknownVisibility,
+} from '../decide/drain.ts';
+import type { DrainingCopy, DrainPlan } from '../decide/drain.ts';
+import type { TasksByReadiness } from '../decide/hold-back.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Checkpoints } from './checkpoints.ts';
-import { LeaveFiles, mayBeRouted, mayHaveDrain } from './leave-files.ts';
-import type { RoutedDrain } from './leave-files.ts';
-import { ProxyUse } from './proxy-use.ts';
-import type { ProxyUseOptions } from './proxy-use.ts';
+import type { CheckpointCache } from './checkpoints.ts';
+import { DrainSettingsCache, mayHaveRoutesOrProxy, mayNeedDrain } from './drain-settings.ts';
+import type { DrainSettingsWithRoutes } from './drain-settings.ts';
+import { ProxyUsagePoller } from './proxy-usage.ts';
+import type { ProxyUsagePollerOptions } from './proxy-usage.ts';
 
-export interface LeavingOptions extends ProxyUseOptions {
+export interface DrainControllerOptions extends ProxyUsagePollerOptions {
   readonly registry: Pick<AgentRegistry, 'snapshot'>;
 }
 
-type Drains = ReadonlyMap<string, RoutedDrain>;
+type Drains = ReadonlyMap<string, DrainSettingsWithRoutes>;
 
 interface RunningFiles {
   /** Returns the cached text of the file that the unit runs with, or null if it is not known. */
@@ -25,7 +30,7 @@ interface Pass {
   readonly inputs: readonly UnitInput[];
   /** The units that are active, and pass their check if they have one. */
   readonly serving: ReadonlySet<string>;
-  readonly checkpoints: Checkpoints;
+  readonly checkpoints: CheckpointCache;
   /** Reads unit files from etcd or, after a boot without etcd, from the cache on disk. */
   readonly texts: UnitFileReader;
 }
@@ -34,18 +39,18 @@ interface Pass {
 const firstPassMs = 10_000;
 
 /**
- * Drains clients from units before they stop, as `planLeave` decides. It only writes `leavesUntil`
+ * Drains clients from units before they stop, as `planDrains` decides. It only writes `leavesUntil`
  * into checkpoints and delays tasks. `Publisher` then reports the unit as stopping, and the leader
  * removes its address from the cluster's names.
  */
-export class Leaving {
+export class DrainController {
   /** The units whose drain has timed out while a proxy still had requests open to them. */
-  cut: LeavePlan['cut'] = new Set();
-  readonly #options: LeavingOptions;
+  cut: DrainPlan['cut'] = new Set();
+  readonly #options: DrainControllerOptions;
   readonly #running: RunningFiles;
   readonly #onChange: () => void;
-  readonly #files: LeaveFiles;
-  readonly #proxies: ProxyUse;
+  readonly #files: DrainSettingsCache;
+  readonly #proxies: ProxyUsagePoller;
   /** The data of the last pass, or null before the first one. */
   #last: Pass | null = null;
   /** When the machine may shut down, in ms on the boot clock. Null if no shutdown is planned. */
@@ -56,12 +61,12 @@ export class Leaving {
   #hasRecorded = false;
 
   /** @param onChange - called when a pass is due */
-  constructor(options: LeavingOptions, running: RunningFiles, onChange: () => void) {
+  constructor(options: DrainControllerOptions, running: RunningFiles, onChange: () => void) {
     this.#options = options;
     this.#running = running;
     this.#onChange = onChange;
-    this.#files = new LeaveFiles(options.log);
-    this.#proxies = new ProxyUse(options, onChange);
+    this.#files = new DrainSettingsCache(options.log);
+    this.#proxies = new ProxyUsagePoller(options, onChange);
   }
 
   /** Watches the address records until the returned function is called. */
@@ -92,7 +97,7 @@ export class Leaving {
       const mayWait = (input: UnitInput): boolean =>
         last?.serving.has(input.unit) === true
           ? this.#hasClients(input.unit, now) || this.#mayDrain(input)
-          : isActive(input.loaded) && mayBeRouted(this.#running.textOf(input) ?? '');
+          : isActive(input.loaded) && mayHaveRoutesOrProxy(this.#running.textOf(input) ?? '');
       this.#downAt = last === null || last.inputs.some(mayWait) ? now + firstPassMs : now;
       this.#onChange();
     }
@@ -106,12 +111,12 @@ export class Leaving {
   }
 
   /** Moves the ready tasks that have to wait for clients to the waiting ones. */
-  async sort(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
+  async sort(sorted: TasksByReadiness, pass: Pass): Promise<TasksByReadiness> {
     const goesDown = this.#downAt !== null;
     this.#last = pass;
     this.#options.addresses?.follow(pass.serving);
     this.#files.keepOnly(pass.inputs);
-    const isEnding = goesDown || sorted.ready.some(endsUnit);
+    const isEnding = goesDown || sorted.ready.some(stopsOrRestartsUnit);
     const drains: Drains = isEnding ? await this.#readDrains(sorted.ready, pass) : new Map();
     const plan = await this.#plan(sorted.ready, pass, { goesDown, drains });
     const { leaving, held, waitsEnd } = plan;
@@ -137,30 +142,30 @@ export class Leaving {
     tasks: readonly UnitTask[],
     pass: Pass,
     { goesDown, drains }: { readonly goesDown: boolean; readonly drains: Drains },
-  ): Promise<LeavePlan> {
+  ): Promise<DrainPlan> {
     const { addresses, registry, clock } = this.#options;
     const { inputs, serving } = pass;
     const bound = drains.size === 0 ? [] : inputs;
     await this.#files.read(bound, pass.texts);
     const bonds = bound.flatMap((input) => this.#files.bonds(input));
-    const standing = (unit: string) => addresses?.standing(unit) ?? unknownStanding;
-    const planWith = (doubted: readonly string[]): LeavePlan => {
+    const visibility = (unit: string) => addresses?.visibility(unit) ?? unknownVisibility;
+    const planWith = (doubted: readonly string[]): DrainPlan => {
       const copies = new Map<string, DrainingCopy>();
       for (const [unit, drain] of drains) {
-        const known = doubted.includes(unit) ? unknownStanding : standing(unit);
-        const proxies = drain.routes.length === 0 ? null : this.#proxies.standing(unit);
+        const known = doubted.includes(unit) ? unknownVisibility : visibility(unit);
+        const proxies = drain.routes.length === 0 ? null : this.#proxies.usage(unit);
         copies.set(unit, { ...drain, proxies, isServing: serving.has(unit), ...known });
       }
-      return planLeave(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
+      return planDrains(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
     };
-    const alone = [...drains.keys()].filter((unit) => !standing(unit).isOtherUp);
+    const alone = [...drains.keys()].filter((unit) => !visibility(unit).isOtherUp);
     const cautious = planWith(alone);
     if (!alone.some((unit) => cautious.leaving.has(unit))) return cautious;
     // Plan again after this query, so that its duration does not shorten a drain that begins now.
     return planWith((await addresses?.isAsNewAs(registry.snapshot().revision)) ? [] : alone);
   }
 
-  #askProxies(leaving: LeavePlan['leaving'], drains: Drains): void {
+  #askProxies(leaving: DrainPlan['leaving'], drains: Drains): void {
     const now = this.#options.clock.monotonic();
     const waiting = [...drains].filter(
       ([unit, { routes }]) => routes.length > 0 && (leaving.get(unit) ?? now) > now,
@@ -173,7 +178,7 @@ export class Leaving {
     const { addresses, clock } = this.#options;
     if (addresses === undefined) return new Map();
     const getsDrain = new Set(
-      tasks.filter(({ text = '' }) => mayHaveDrain(text)).map(({ unit }) => unit),
+      tasks.filter(({ text = '' }) => mayNeedDrain(text)).map(({ unit }) => unit),
     );
     const used = inputs.filter(
       (input) =>
@@ -195,18 +200,20 @@ export class Leaving {
     const { addresses } = this.#options;
     if (addresses === undefined) return false;
     const text = this.#running.textOf(input);
-    if (text !== null) return mayHaveDrain(text);
+    if (text !== null) return mayNeedDrain(text);
     // A copy can lose its address while musterd is away, and still have open requests.
     return addresses.hasAddress(input.unit) || input.unit.endsWith('.service');
   }
 
   #hasClients(unit: string, now: number): boolean {
-    const standing = this.#options.addresses?.standing(unit);
-    if (standing === undefined) return false;
-    return nameUnusedAt({ isServing: this.#last?.serving.has(unit) === true, ...standing }) > now;
+    const visibility = this.#options.addresses?.visibility(unit);
+    if (visibility === undefined) return false;
+    return (
+      dnsClientsGoneAt({ isServing: this.#last?.serving.has(unit) === true, ...visibility }) > now
+    );
   }
 
-  async #record(leaving: LeavePlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {
+  async #record(leaving: DrainPlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {
     this.#hasRecorded = false;
     for (const { unit } of inputs) {
       const checkpoint = checkpoints.get(unit);

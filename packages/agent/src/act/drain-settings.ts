@@ -2,8 +2,8 @@ import { expandSpecifiers, factsOf, reachablePorts } from '@muster/core';
 import type { Log } from '@muster/core';
 import { autoPort } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
-import type { Bond, Drain } from '../decide/leave.ts';
-import { readContent } from '../decide/unit-options.ts';
+import type { DrainSettings, StopDependency } from '../decide/drain.ts';
+import { readHealingOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** The `DrainSec=` that is assumed for a unit whose assigned or running file cannot be read. */
@@ -13,18 +13,18 @@ const unknownDrainMs = 30_000;
 /** The longest drain of a proxy, in which a load balancer must notice that it is not ready. */
 const proxyDrainMs = 10_000;
 
-export interface RoutedDrain extends Drain {
+export interface DrainSettingsWithRoutes extends DrainSettings {
   /** The unit's routes, with automatic ports replaced by the actual ones. */
   readonly routes: readonly Route[];
 }
 
-interface Reading extends Omit<RoutedDrain, 'drainMs'> {
+interface Reading extends Omit<DrainSettingsWithRoutes, 'drainMs'> {
   readonly drainMs: number | null;
-  readonly bonds: readonly Bond[];
+  readonly bonds: readonly StopDependency[];
 }
 
 /** Reads and caches the drain settings of units, from their running and their assigned files. */
-export class LeaveFiles {
+export class DrainSettingsCache {
   readonly #log: Pick<Log, 'debug'>;
   /** The text of each unit file, by its hash. Null if etcd no longer has the file. */
   readonly #texts = new Map<string, string | null>();
@@ -61,12 +61,12 @@ export class LeaveFiles {
    * file takes precedence over that of the running one.
    * @param adopted - the unit's current text, which may have added routes without a restart
    */
-  drain(input: UnitInput, adopted: string | null): RoutedDrain | null {
+  drain(input: UnitInput, adopted: string | null): DrainSettingsWithRoutes | null {
     const hashes = hashesOf(input);
     const isRead = hashes.every((hash) => this.#texts.has(hash));
     const [running, next] = hashes.map((hash) => this.#reading(input.unit, hash));
     const present =
-      adopted !== null && mayBeRouted(adopted) ? this.#parse(input.unit, adopted) : null;
+      adopted !== null && mayHaveRoutesOrProxy(adopted) ? this.#parse(input.unit, adopted) : null;
     const files = [next, present, running].filter((file) => file != null);
     const routes = files
       .flatMap((file) => file.routes)
@@ -85,7 +85,7 @@ export class LeaveFiles {
     return drainMs != null && (hasName || routes.length > 0) ? { ...drain, drainMs } : null;
   }
 
-  bonds(input: UnitInput): readonly Bond[] {
+  bonds(input: UnitInput): readonly StopDependency[] {
     return hashesOf(input).flatMap((hash) => this.#reading(input.unit, hash)?.bonds ?? []);
   }
 
@@ -103,12 +103,12 @@ export class LeaveFiles {
 }
 
 /** A quick test without parsing. Returns false if a stop of this unit certainly needs no drain. */
-export function mayHaveDrain(text: string): boolean {
+export function mayNeedDrain(text: string): boolean {
   return /^(?:Check|DrainSec|Route|Proxy)=/m.test(text);
 }
 
 /** A quick test without parsing. Returns false if the file has neither `Route=` nor `Proxy=`. */
-export function mayBeRouted(text: string): boolean {
+export function mayHaveRoutesOrProxy(text: string): boolean {
   return /^(?:Route|Proxy)=/m.test(text);
 }
 
@@ -120,7 +120,7 @@ function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
 
 function readFile(unit: string, text: string): Reading {
   const { requirements, stopping } = factsOf(unit, text);
-  const { boundTo } = readContent(text);
+  const { boundTo } = readHealingOptions(text);
   const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
   return {
     hasName: reachablePorts(unit, requirements.resources).length > 0,
@@ -129,8 +129,8 @@ function readFile(unit: string, text: string): Reading {
     isProxy: requirements.proxy !== undefined,
     routes: requirements.routes ?? [],
     bonds: [
-      ...causes.map((cause): Bond => [cause, unit]),
-      ...stopping.stops.map((follower): Bond => [unit, follower]),
+      ...causes.map((cause): StopDependency => [cause, unit]),
+      ...stopping.stops.map((follower): StopDependency => [unit, follower]),
     ],
   };
 }

@@ -13,7 +13,7 @@ const messages = {
 const timeoutMs = 2_000;
 
 /** Reads from the journal how a past run of a unit ended, or returns null. Never rejects. */
-export async function readLoggedEnd(
+export async function readRunResultFromJournal(
   { manager, env }: { readonly manager: ManagerKind; readonly env: Environment },
   unit: string,
   invocationId: string | null,

@@ -1,38 +1,38 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
 import { factsOf } from '@muster/core';
-import { namedInRange } from '../decide/choose-port.ts';
+import { fixedPortsInAutoRange } from '../decide/choose-port.ts';
 import { planUnit } from '../decide/plan.ts';
-import { readContent } from '../decide/unit-options.ts';
+import { readHealingOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Provider } from '../prepare/provider.ts';
-import type { AgentState } from './applier.ts';
-import { byName } from './pass-inputs.ts';
+import type { ApplierState } from './applier.ts';
+import { indexUnitsByName } from './pass-inputs.ts';
 
-interface FirstStartsOptions {
+interface FastPathOptions {
   readonly registry: Pick<AgentRegistry, 'snapshot'>;
   readonly systemd: Pick<Systemd, 'findUnits' | 'isStopping'>;
   readonly bootId: string;
 }
 
-export type Known = Pick<AgentState, 'checkpoints' | 'files' | 'isHeld'>;
+export type FastPathContext = Pick<ApplierState, 'checkpoints' | 'files' | 'isHeld'>;
 
 /** With more new units than this, the fast path saves little compared to a complete pass. */
 const maxUnits = 10;
 
 /**
  * The fast path for a few new units on a machine that has nothing else to do. It reads only these
- * units, so that the time until they are reported as active does not depend on the number of others.
- * It plans like a complete pass, and leaves every special case to one.
+ * units, so that the time until they are reported as active does not depend on the number of
+ * others. It plans like a complete pass, and leaves every special case to one.
  */
-export class FirstStarts {
-  readonly #options: FirstStartsOptions;
+export class NewUnitFastPath {
+  readonly #options: FastPathOptions;
   readonly #providers: readonly Provider[];
   /** The snapshot of the last pass, or null if that pass had tasks. */
   #idleAt: AgentSnapshot | null = null;
   /** The assignments of the units that the last pass started on the fast path. */
   #started: readonly Assignment[] = [];
 
-  constructor(options: FirstStartsOptions, providers: readonly Provider[]) {
+  constructor(options: FastPathOptions, providers: readonly Provider[]) {
     this.#options = options;
     this.#providers = providers;
   }
@@ -51,7 +51,7 @@ export class FirstStarts {
   async tasks(
     snapshot: AgentSnapshot,
     reader: UnitFileReader,
-    known: Known,
+    known: FastPathContext,
   ): Promise<readonly UnitTask[]> {
     const { registry, systemd, bootId } = this.#options;
     if (snapshot.isOnHold === true) return [];
@@ -71,7 +71,7 @@ export class FirstStarts {
       const task = planUnit(input, facts);
       const text = texts?.get(task?.write ?? '');
       if (task === null || text === undefined || factsOf(task.unit, text).hasAutoPort) return [];
-      if (namedInRange(task.unit, text).length > 0) return [];
+      if (fixedPortsInAutoRange(task.unit, text).length > 0) return [];
       return needsCompletePass(text, this.#providers) ? [] : [{ text, ...task }];
     });
     if (tasks.length < added.length) return [];
@@ -93,8 +93,10 @@ export class FirstStarts {
     return finished.length === ended.length ? finished : [];
   }
 
-  async read(assignments: readonly Assignment[], known: Known): Promise<UnitInput[]> {
-    const loaded = byName(await this.#options.systemd.findUnits(assignments.map((a) => a.unit)));
+  async read(assignments: readonly Assignment[], known: FastPathContext): Promise<UnitInput[]> {
+    const loaded = indexUnitsByName(
+      await this.#options.systemd.findUnits(assignments.map((a) => a.unit)),
+    );
     return assignments.map((assignment) => ({
       unit: assignment.unit,
       assignment,
@@ -116,12 +118,12 @@ function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
 
 function needsCompletePass(text: string, providers: readonly Provider[]): boolean {
   if (providers.some((provider) => provider.mayBeNeeded(text))) return true;
-  // `Healing` has to see such a unit in one list with those that it is bound to.
-  const { restartsAlways, boundTo } = readContent(text);
+  // `HealingPolicy` has to see such a unit in one list with those that it is bound to.
+  const { restartsAlways, boundTo } = readHealingOptions(text);
   return restartsAlways && boundTo.length > 0;
 }
 
-/** Returns the assignments that only `now` has. It returns none if any other has changed or gone. */
+/** Returns the assignments that only `now` has, or none if any other has changed or gone. */
 export function addedAssignments(before: AgentSnapshot, now: AgentSnapshot): Assignment[] {
   const hasMore = now.assignments.length > before.assignments.length;
   if (!hasMore || before.unreadable.length + now.unreadable.length > 0) return [];

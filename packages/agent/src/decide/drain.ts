@@ -11,7 +11,7 @@ const nameCacheMs = 6_000;
 const heldDrainMs = 10_000;
 
 /** Whether clients can find a copy by name, as far as its machine knows. */
-export interface Standing {
+export interface NameVisibility {
   /** The copy is active, and passes its check if it has one. */
   readonly isServing: boolean;
   /** When its address was withdrawn, in ms on the boot clock. Null if names still resolve to it. */
@@ -21,10 +21,13 @@ export interface Standing {
 }
 
 /** The safe assumption while addresses are unknown: the copy is listed, and another one is up. */
-export const unknownStanding: Omit<Standing, 'isServing'> = { outSince: null, isOtherUp: true };
+export const unknownVisibility: Omit<NameVisibility, 'isServing'> = {
+  outSince: null,
+  isOtherUp: true,
+};
 
 /** Whether the proxies still use a copy that has routes. */
-export interface ProxyStanding {
+export interface ProxyUsage {
   /** Whether a proxy may still send requests to the copy, or has some open. */
   readonly isUsed: boolean;
   /** Since when proxies queue a route's requests for lack of a backend (boot-clock ms), or null. */
@@ -32,7 +35,7 @@ export interface ProxyStanding {
 }
 
 /** The settings in a unit's files that decide how long its stop waits for clients. */
-export interface Drain {
+export interface DrainSettings {
   readonly drainMs: number;
   /** Whether `drainMs` is a default, because the file has no `DrainSec=`. */
   readonly isDefault: boolean;
@@ -44,24 +47,24 @@ export interface Drain {
 }
 
 /** A copy whose clients get time to leave before it is stopped. */
-export interface DrainingCopy extends Standing, Drain {
+export interface DrainingCopy extends NameVisibility, DrainSettings {
   /** Null if the unit has no routes. */
-  readonly proxies: ProxyStanding | null;
+  readonly proxies: ProxyUsage | null;
 }
 
-export interface LeaveFacts {
+export interface DrainFacts {
   /** The current time, in ms on the boot clock. */
   readonly now: number;
   /** Whether all units are about to stop, as for a reboot. */
   readonly goesDown: boolean;
   readonly copies: ReadonlyMap<string, DrainingCopy>;
   /** Each pair is a unit, and another that systemd stops or restarts together with it. */
-  readonly bonds: readonly Bond[];
+  readonly bonds: readonly StopDependency[];
 }
 
-export type Bond = readonly [cause: string, follower: string];
+export type StopDependency = readonly [cause: string, follower: string];
 
-export interface LeavePlan {
+export interface DrainPlan {
   /** The units that must be withdrawn from the cluster's names, each with its drain deadline. */
   readonly leaving: ReadonlyMap<string, number>;
   /** The units whose tasks have to wait. */
@@ -78,7 +81,7 @@ export interface LeavePlan {
  */
 function clientsGoneAt(copy: DrainingCopy): number {
   if (copy.isProxy || copy.isUnknown === true) return Infinity;
-  return Math.max(copy.hasName ? nameUnusedAt(copy) : -Infinity, proxiesGoneAt(copy));
+  return Math.max(copy.hasName ? dnsClientsGoneAt(copy) : -Infinity, proxiesGoneAt(copy));
 }
 
 /** Like `clientsGoneAt`, for proxies. An open WebSocket must not make queued requests time out. */
@@ -88,13 +91,13 @@ function proxiesGoneAt({ proxies, isDefault }: DrainingCopy): number {
 }
 
 /** Returns the time from which no client reaches the copy through a name in `.muster`. */
-export function nameUnusedAt({ isServing, outSince, isOtherUp }: Standing): number {
+export function dnsClientsGoneAt({ isServing, outSince, isOtherUp }: NameVisibility): number {
   if (!isOtherUp) return -Infinity;
   if (outSince === null) return Infinity;
   return isServing ? outSince + nameCacheMs : -Infinity;
 }
 
-export function endsUnit({ job }: UnitTask): boolean {
+export function stopsOrRestartsUnit({ job }: UnitTask): boolean {
   return job === 'stop' || job === 'restart';
 }
 
@@ -103,12 +106,12 @@ export function endsUnit({ job }: UnitTask): boolean {
  * drain of a unit that no task stops any more is canceled.
  * @param tasks - the tasks that nothing else blocks
  */
-export function planLeave(
+export function planDrains(
   tasks: readonly UnitTask[],
   inputs: readonly UnitInput[],
-  { now, goesDown, copies, bonds }: LeaveFacts,
-): LeavePlan {
-  const stops = tasks.filter(endsUnit);
+  { now, goesDown, copies, bonds }: DrainFacts,
+): DrainPlan {
+  const stops = tasks.filter(stopsOrRestartsUnit);
   const alone = new Set(stops.filter((task) => task.stopsAlone === true).map(({ unit }) => unit));
   const passed = bonds.filter(([cause]) => !alone.has(cause));
   const ending = withFollowers(
@@ -134,14 +137,17 @@ export function planLeave(
     else if (checkpoint.leavesUntil !== undefined && copy.proxies?.isUsed === true) cut.add(unit);
     if (end > now || checkpoint.leavesUntil !== undefined) leaving.set(unit, until);
   }
-  const reversed = passed.map(([cause, follower]): Bond => [follower, cause]);
+  const reversed = passed.map(([cause, follower]): StopDependency => [follower, cause]);
   const causes = [...withFollowers(waits.keys(), reversed)].filter((unit) => ending.has(unit));
   // Dependent units wait too. If one went ahead, systemd would restart it a second time.
   const held = withFollowers(causes, passed);
   return { leaving, held, waitsEnd: [...waits.values()], cut };
 }
 
-function withFollowers(units: Iterable<string>, bonds: readonly Bond[]): ReadonlySet<string> {
+function withFollowers(
+  units: Iterable<string>,
+  bonds: readonly StopDependency[],
+): ReadonlySet<string> {
   const byCause = groupBy(bonds, ([cause]) => cause);
   const all = new Set(units);
   // This loop also visits the entries that it adds, which makes the result transitive.

@@ -18,12 +18,12 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
-import { lastOrder } from '../decide/kept.ts';
+import { lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
-import { HeldValues } from './held-values.ts';
-import type { HeldValuesOptions } from './held-values.ts';
+import { LocalCredentials } from './local-credentials.ts';
+import type { LocalCredentialsOptions } from './local-credentials.ts';
 
-interface CredentialKeeperOptions extends HeldValuesOptions {
+interface CredentialControllerOptions extends LocalCredentialsOptions {
   readonly registry: Pick<AgentRegistry, 'unitFiles' | 'snapshot'>;
   readonly watched: WatchedRecords<Credential>;
   readonly store: Pick<CredentialRegistry, 'record'>;
@@ -42,9 +42,9 @@ const idleMs = 24 * 3_600_000;
  * units.
  */
 export class CredentialKeeper {
-  readonly #options: CredentialKeeperOptions;
-  readonly #values: HeldValues;
-  readonly #use = new CredentialUse();
+  readonly #options: CredentialControllerOptions;
+  readonly #values: LocalCredentials;
+  readonly #use = new CredentialUsage();
   readonly #loop: ReconcileLoop;
   /** Null until the agent has read its assignments from etcd. */
   #units: readonly UnitInput[] | null = null;
@@ -53,9 +53,9 @@ export class CredentialKeeper {
   /** Neither the cluster nor this machine has a credential. */
   #isIdle = false;
 
-  constructor(options: CredentialKeeperOptions) {
+  constructor(options: CredentialControllerOptions) {
     this.#options = options;
-    this.#values = new HeldValues(options);
+    this.#values = new LocalCredentials(options);
     this.#loop = new ReconcileLoop({
       clock: options.clock,
       pass: () => this.#pass(),
@@ -185,7 +185,10 @@ export class CredentialKeeper {
   #ofKeptUnits(): ReadonlySet<string> {
     const needs = (this.#units ?? []).flatMap(({ unit, kept, checkpoint }) => {
       if (kept === undefined || checkpoint === null) return [];
-      return credentialNeeds(unit, this.#options.kept?.textOf(lastOrder(checkpoint).hash) ?? '');
+      return credentialsNeededBy(
+        unit,
+        this.#options.kept?.textOf(lastRequestedState(checkpoint).hash) ?? '',
+      );
     });
     return new Set(needs.map(({ name }) => name));
   }
@@ -226,12 +229,12 @@ export class CredentialKeeper {
 
 export type CredentialNeeds = readonly NamedCredential[];
 
-export function credentialNeeds(unit: string, text: string): CredentialNeeds {
+export function credentialsNeededBy(unit: string, text: string): CredentialNeeds {
   return mayNameCredentials(text) ? namedCredentials(parseUnitFile(text), unit) : [];
 }
 
 /** Finds the credentials that the units of this machine name. It reads each unit file once. */
-class CredentialUse {
+class CredentialUsage {
   /** The credentials of each file, keyed by `unit/hash`. Null if etcd no longer has the file. */
   #known = new Map<string, CredentialNeeds | null>();
 
@@ -254,7 +257,7 @@ class CredentialUse {
       const texts = await reader.unitFiles([...new Set(missing.map(({ hash }) => hash))]);
       for (const { unit, hash, key } of missing) {
         const text = texts.get(hash);
-        this.#known.set(key, text === undefined ? null : credentialNeeds(unit, text));
+        this.#known.set(key, text === undefined ? null : credentialsNeededBy(unit, text));
       }
     }
     this.#known = new Map(files.map(({ key }) => [key, this.#known.get(key) ?? null]));

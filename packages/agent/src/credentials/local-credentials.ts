@@ -15,7 +15,7 @@ export function fetchFromStore(store: Pick<CredentialRegistry, 'read'>): FetchVa
   };
 }
 
-export interface HeldValuesOptions {
+export interface LocalCredentialsOptions {
   readonly files: CredentialFiles;
   readonly fetch: FetchValue;
   readonly clock: Clock;
@@ -26,13 +26,13 @@ export interface HeldValuesOptions {
  * For this long, failing fetches count as an outage, since a server may be restarting or lagging.
  * After that they become a problem of the unit, which stops a rolling change.
  */
-const patienceMs = 10_000;
+const outageGraceMs = 10_000;
 /** A failure counts as the first one again after this pause, which is longer than any backoff. */
 const forgetMs = 90_000;
 
 /** Fetches values, and knows which revision of each is installed. No value stays in memory. */
-export class HeldValues {
-  readonly #options: HeldValuesOptions;
+export class LocalCredentials {
+  readonly #options: LocalCredentialsOptions;
   /** The revision of each credential on disk, or null until the files have been listed. */
   #revisions: Map<string, Revision> | null = null;
   readonly #mutex = new Mutex();
@@ -41,7 +41,7 @@ export class HeldValues {
   readonly #unkept = new Set<string>();
   readonly #linked = new Set<string>();
 
-  constructor(options: HeldValuesOptions) {
+  constructor(options: LocalCredentialsOptions) {
     this.#options = options;
   }
 
@@ -115,7 +115,7 @@ export class HeldValues {
     const since = known !== undefined && now - known.latest < forgetMs ? known.since : now;
     this.#failures.set(name, { since, latest: now });
     const text = `cannot get the credential ${name}: ${reason}`;
-    return now - since < patienceMs ? new StoreUnavailableError(text) : new Error(text);
+    return now - since < outageGraceMs ? new StoreUnavailableError(text) : new Error(text);
   }
 
   #inTurn<T>(step: (revisions: Map<string, Revision>) => Promise<T>): Promise<T> {

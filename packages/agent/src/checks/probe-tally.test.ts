@@ -1,7 +1,14 @@
 import type { Check } from '@muster/core';
 import fc from 'fast-check';
-import { afterFailure, afterPass, begun, nextProbeAt, timeoutOf, trusted } from './counting.ts';
-import type { Count } from './counting.ts';
+import {
+  newPassingTally,
+  newPendingTally,
+  nextProbeAt,
+  probeTimeoutMs,
+  tallyAfterFailedProbe,
+  tallyAfterPassedProbe,
+} from './probe-tally.ts';
+import type { ProbeTally } from './probe-tally.ts';
 
 const check: Check = {
   probe: { type: 'tcp', port: 80, address: null },
@@ -13,12 +20,14 @@ const check: Check = {
 const fault = { code: 'refused', question: 'connect', answer: 'refused' };
 
 /** Counts one probe each second: `+` passes, and `-` fails. */
-function after(results: string, first = trusted(0)): Count {
+function after(results: string, first = newPassingTally(0)): ProbeTally {
   return results
     .split('')
     .reduce(
       (count, result, i) =>
-        result === '+' ? afterPass(count, i * 1_000) : afterFailure(count, check, fault, i * 1_000),
+        result === '+'
+          ? tallyAfterPassedProbe(count, i * 1_000)
+          : tallyAfterFailedProbe(count, check, fault, i * 1_000),
       first,
     );
 }
@@ -51,24 +60,25 @@ type Burst = readonly [times: number, calmMs: number];
 
 /** Returns the times at which the state of a run changes in two hours, with the fastest probes. */
 function changes(codesOfStart: readonly string[], bursts: readonly Burst[]): number[] {
-  let count = begun(0);
+  let count = newPendingTally(0);
   let now = 0;
   const times = [now];
-  const note = (next: Count): void => {
+  const note = (next: ProbeTally): void => {
     if (next.state !== count.state) times.push(now);
     count = next;
     now += 500;
   };
-  const fail = (code: string): void => note(afterFailure(count, check, { ...fault, code }, now));
+  const fail = (code: string): void =>
+    note(tallyAfterFailedProbe(count, check, { ...fault, code }, now));
   codesOfStart.forEach(fail);
   while (now < 7_200_000) {
     for (const [failures, calmMs] of bursts) {
       for (let i = 0; i < failures; i++) {
-        while (count.state.status !== 'passing') note(afterPass(count, now));
+        while (count.state.status !== 'passing') note(tallyAfterPassedProbe(count, now));
         for (let probe = 0; probe < 3; probe++) fail('status');
         expect(count.state.status).toBe('failing');
       }
-      while (count.state.status !== 'passing') note(afterPass(count, now));
+      while (count.state.status !== 'passing') note(tallyAfterPassedProbe(count, now));
       now += calmMs;
     }
   }
@@ -97,33 +107,40 @@ test('no pattern of results changes the state more than 40 times in an hour', ()
 });
 
 test('a start fails only with a probe after CheckStartSec=, and may still succeed', () => {
-  expect(after('-'.repeat(30), begun(0)).state).toEqual({
+  expect(after('-'.repeat(30), newPendingTally(0)).state).toEqual({
     status: 'pending',
     hasPassed: false,
     fault,
   });
-  expect(after('-'.repeat(31), begun(0)).state.status).toBe('failing');
-  expect(after(`${'-'.repeat(31)}++---++`, begun(0)).state.status).toBe('passing');
+  expect(after('-'.repeat(31), newPendingTally(0)).state.status).toBe('failing');
+  expect(after(`${'-'.repeat(31)}++---++`, newPendingTally(0)).state.status).toBe('passing');
 });
 
 test('one verdict of podman is enough', () => {
-  const count = afterFailure(trusted(0), check, { ...fault, code: 'container' }, 0);
+  const count = tallyAfterFailedProbe(
+    newPassingTally(0),
+    check,
+    { ...fault, code: 'container' },
+    0,
+  );
   expect(count.state.status).toBe('failing');
 });
 
 test('a long CheckTimeoutSec= does not outlast CheckStartSec=', () => {
   const slow = { ...check, timeoutMs: 60_000 };
-  expect(timeoutOf(begun(0), slow, 10_000)).toBe(20_000);
-  expect(timeoutOf(trusted(0), slow, 10_000)).toBe(60_000);
+  expect(probeTimeoutMs(newPendingTally(0), slow, 10_000)).toBe(20_000);
+  expect(probeTimeoutMs(newPassingTally(0), slow, 10_000)).toBe(60_000);
 });
 
 test('containers are asked at the same moments', () => {
   const container: Check = { ...check, probe: { type: 'container' } };
-  const next = (count: Count, ended: number): number =>
+  const next = (count: ProbeTally, ended: number): number =>
     nextProbeAt(count, container, { began: 0, ended });
-  expect([next(trusted(0), 100), next(trusted(0), 4_200), next(begun(0), 4_200)]).toEqual([
-    5_000, 5_000, 5_000,
-  ]);
+  expect([
+    next(newPassingTally(0), 100),
+    next(newPassingTally(0), 4_200),
+    next(newPendingTally(0), 4_200),
+  ]).toEqual([5_000, 5_000, 5_000]);
 });
 
 test('a failed probe is repeated early, unless the file names the interval', () => {

@@ -1,5 +1,5 @@
 import type { AgentSnapshot, Assignment } from '@muster/core';
-import { addedAssignments } from './first-starts.ts';
+import { addedAssignments } from './new-unit-fast-path.ts';
 
 const assignment = (unit: string): Assignment => ({
   unit,

@@ -1,9 +1,9 @@
 import type { Clock, Log } from '@muster/core';
 import type { ProxyRegistry, Route } from '@muster/core/routes';
-import type { ProxyStanding } from '../decide/leave.ts';
+import type { ProxyUsage } from '../decide/drain.ts';
 import type { OwnAddresses } from './own-addresses.ts';
 
-export interface ProxyUseOptions {
+export interface ProxyUsagePollerOptions {
   /** Without the addresses, no stop waits for clients. */
   readonly addresses?: OwnAddresses;
   /** Without this registry, no proxy is assumed to use any port. */
@@ -24,13 +24,13 @@ const pollMs = 200;
 const answerLastsMs = 1000;
 
 /** Polls etcd for whether proxies still use the draining units. It is idle while there are none. */
-export class ProxyUse {
-  readonly #options: ProxyUseOptions;
+export class ProxyUsagePoller {
+  readonly #options: ProxyUsagePollerOptions;
   readonly #onChange: () => void;
   readonly #waits = new Map<string, Wait>();
   #polling: AbortController | null = null;
 
-  constructor(options: ProxyUseOptions, onChange: () => void) {
+  constructor(options: ProxyUsagePollerOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }
@@ -52,7 +52,7 @@ export class ProxyUse {
     }
   }
 
-  standing(unit: string): ProxyStanding {
+  usage(unit: string): ProxyUsage {
     const wait = this.#waits.get(unit);
     if (wait === undefined || !this.#isOut(unit)) return { isUsed: true, heldSince: null };
     const isUsed = this.#options.clock.monotonic() > wait.unusedAt + answerLastsMs;
@@ -76,12 +76,12 @@ export class ProxyUse {
     const used = out.size === 0 ? null : await this.#portsInUse();
     const now = clock.monotonic();
     for (const [unit, wait] of waits) {
-      const before = this.standing(unit);
+      const before = this.usage(unit);
       const isUnused = out.has(unit) && wait.routes.every(({ port }) => used?.has(port) === false);
       const isHeld = out.has(unit) && addresses?.holdsRequests(wait.routes) === true;
       wait.unusedAt = isUnused ? now : -Infinity;
       wait.heldSince = isHeld ? (wait.heldSince ?? now) : null;
-      const after = this.standing(unit);
+      const after = this.usage(unit);
       if (after.isUsed !== before.isUsed || after.heldSince !== before.heldSince) this.#onChange();
     }
   }

@@ -4,17 +4,17 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { CheckCommands } from '../commands/check-commands.ts';
 import { observe } from '../contract/observe.ts';
-import { localPorts } from '../files/port-files.ts';
+import { openSystemd } from '../manager/manager.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
-import { openSystemd } from './manager.ts';
+import { openUnitPorts } from './port-files.ts';
 
 test('a port on which a process listens is seen', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const address = server.address();
-  const listening = await localPorts('/nonexistent').listening();
+  const listening = await openUnitPorts('/nonexistent').listening();
   server.close();
   expect(listening).toContain(typeof address === 'object' && address?.port);
 });

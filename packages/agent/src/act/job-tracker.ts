@@ -1,7 +1,7 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
-import type { AgentState, Applier, ApplierOptions, AwaitedJob } from './applier.ts';
-import type { Checkpoints } from './checkpoints.ts';
+import type { Applier, ApplierOptions, ApplierState, AwaitedJob } from './applier.ts';
+import type { CheckpointCache } from './checkpoints.ts';
 
 /**
  * The end of a job is not reported if the connection to D-Bus was lost. If systemd lists no job for
@@ -10,10 +10,10 @@ import type { Checkpoints } from './checkpoints.ts';
 const lostEndMs = 3_000;
 
 /** Tracks the jobs that the agent has requested, and records their results in checkpoints. */
-export class JobEnds {
-  /** `AgentState` describes this map and the next one. */
+export class JobTracker {
+  /** `ApplierState` describes this map and the next one. */
   readonly awaited = new Map<string, AwaitedJob>();
-  readonly marksAtRequest: AgentState['marksAtRequest'] = new Map();
+  readonly marksAtRequest: ApplierState['marksAtRequest'] = new Map();
   readonly #options: ApplierOptions;
   readonly #applier: Pick<Applier, 'couldNotStop'>;
   /** Jobs that have ended since the last complete pass. */
@@ -53,7 +53,7 @@ export class JobEnds {
   }
 
   /** Writes the results of the jobs into their checkpoints, skipping those already recorded. */
-  async record(ended: readonly JobEnd[], checkpoints: Checkpoints): Promise<void> {
+  async record(ended: readonly JobEnd[], checkpoints: CheckpointCache): Promise<void> {
     for (const end of ended) {
       if (this.#recorded.has(end)) continue;
       await this.#recordEnd(end, checkpoints);
@@ -64,7 +64,7 @@ export class JobEnds {
   /** Records as done the jobs that have disappeared without a signal from systemd. */
   async recordLost(
     loaded: ReadonlyMap<string, LoadedUnit>,
-    checkpoints: Checkpoints,
+    checkpoints: CheckpointCache,
   ): Promise<void> {
     const now = this.#options.clock.monotonic();
     for (const [unit, { since }] of this.awaited) {
@@ -76,7 +76,7 @@ export class JobEnds {
 
   async #recordEnd(
     { unit, type, result }: { unit: string; type?: JobType; result: string },
-    checkpoints: Checkpoints,
+    checkpoints: CheckpointCache,
   ): Promise<void> {
     const { systemd, log } = this.#options;
     // The agent has requested another job since, which may have replaced this one.

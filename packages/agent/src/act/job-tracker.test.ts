@@ -2,13 +2,13 @@ import type { JobEnd } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
 import { Applier } from './applier.ts';
-import { JobEnds } from './job-ends.ts';
-import { byName } from './pass-inputs.ts';
+import { JobTracker } from './job-tracker.ts';
+import { indexUnitsByName } from './pass-inputs.ts';
 
 const quiet = (): void => undefined;
 const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
 const active = { loadState: 'loaded', activeState: 'active', subState: 'running' };
-const listed = byName([
+const listed = indexUnitsByName([
   { name: 'finished', job: null, ...active },
   { name: 'queued', job: 'start', ...active },
 ]);
@@ -26,7 +26,7 @@ test.each([
 ])('a list of units shows %s', (_, late, shown) => {
   const clock = new VirtualClock();
   const options = { clock, log, systemd: new FakeSystemd(clock) };
-  const jobs = new JobEnds(options, new Applier(options));
+  const jobs = new JobTracker(options, new Applier(options));
   for (const unit of ['finished', 'queued', 'unloaded'])
     jobs.awaited.set(unit, { type: 'start', since: 0, revision: 1 });
   jobs.add(end('earlier'));

@@ -5,7 +5,7 @@ import type { UnitFileReader } from '../decide/unit-task.ts';
 const maxFiles = 20;
 
 /** Prefetches the files of new assignments from etcd while systemd is listing its units. */
-export class ReadAhead {
+export class UnitFilePrefetcher {
   #newest: Revision = 0;
 
   /**

@@ -11,7 +11,7 @@ import {
   resolveInTree,
 } from '@muster/core/files';
 import type { Entries, Manifest, UnitHost } from '@muster/core/files';
-import { destinationsOnHost } from './placed-unit.ts';
+import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { PlacedUnit } from './placed-unit.ts';
 
 /** Returns the entries of a source's tree, indexed by path. */
@@ -22,7 +22,7 @@ type EntryLookup = (place: string) => Entries;
  * if the start would fail, or would write into the file store.
  * @param manifests - the manifest of each source, by its name
  */
-export async function checkPlacement(
+export async function checkFileMounts(
   placed: PlacedUnit,
   manifests: ReadonlyMap<string, Manifest>,
   host: UnitHost | undefined,
@@ -110,7 +110,7 @@ async function destinationProblems(
   host: UnitHost,
 ): Promise<string[]> {
   const problems: string[] = [];
-  for (const { destination, path } of destinationsOnHost(placed)) {
+  for (const { destination, path } of mountDestinationsOnHost(placed)) {
     const kind = manifests.get(destination)?.entries[0]?.type;
     const found = await host.look(path);
     if (found === 'creatable' || found === kind) continue;

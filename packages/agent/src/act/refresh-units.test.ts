@@ -1,5 +1,5 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
-import { recheckStarts } from './recheck-starts.ts';
+import { refreshUnitsBeforeStart } from './refresh-units.ts';
 
 const unit = 'a.service';
 const common = { unit, hash: 'h', desiredState: 'launched', restarts: 0, incarnation: 5 } as const;
@@ -43,7 +43,7 @@ test.each<[string, Partial<UnitCheckpoint>, string]>([
     fileHash: 'h',
     loaded: loaded('activating'),
   };
-  const [checked] = await recheckStarts([input], {
+  const [checked] = await refreshUnitsBeforeStart([input], {
     findUnits: async () => [loaded('inactive')],
     runs: async () => new Map(),
   });

@@ -1,7 +1,7 @@
 import type { Check, CheckFault, CheckState, CheckTally } from '@muster/core';
 
 /** The accumulated probe results for one run of a service. Times are ms on the boot clock. */
-export interface Count extends CheckTally {
+export interface ProbeTally extends CheckTally {
   /**
    * How many probes in a row have contradicted `status`, or have failed an outdated check. While
    * the check is pending, it counts the different faults that were published instead.
@@ -27,29 +27,37 @@ const longestHoldMs = 5 * 60_000;
 
 const noStreak = { streak: 0, streakSince: 0 };
 
-export function resumed(tally: CheckTally): Count {
+export function resumeProbeTally(tally: CheckTally): ProbeTally {
   return { ...tally, ...noStreak };
 }
 
 /** Returns the tally of a run that has just become active, and has not been probed yet. */
-export function begun(now: number): Count {
-  return resumed({ state: { status: 'pending', hasPassed: false }, since: now, holdMs: 0 });
+export function newPendingTally(now: number): ProbeTally {
+  return resumeProbeTally({
+    state: { status: 'pending', hasPassed: false },
+    since: now,
+    holdMs: 0,
+  });
 }
 
 /** Returns the tally of a run that is assumed to be healthy until probes show otherwise. */
-export function trusted(now: number): Count {
-  return resumed({ state: { status: 'passing', hasPassed: true }, since: now, holdMs: 0 });
+export function newPassingTally(now: number): ProbeTally {
+  return resumeProbeTally({ state: { status: 'passing', hasPassed: true }, since: now, holdMs: 0 });
 }
 
 /** Marks the status as outdated until a changed check has a result. A pending one is unaffected. */
-export function outdated(count: Count): Count {
+export function markTallyOutdated(count: ProbeTally): ProbeTally {
   if (count.state.status === 'pending') return count;
-  return resumed({ state: { ...count.state, isOutdated: true }, since: count.since, holdMs: 0 });
+  return resumeProbeTally({
+    state: { ...count.state, isOutdated: true },
+    since: count.since,
+    holdMs: 0,
+  });
 }
 
-export function afterPass(count: Count, now: number): Count {
+export function tallyAfterPassedProbe(count: ProbeTally, now: number): ProbeTally {
   const { status, isOutdated, hasPassed } = count.state;
-  if (status === 'pending' || isOutdated === true) return trusted(now);
+  if (status === 'pending' || isOutdated === true) return newPassingTally(now);
   if (status === 'passing') return { ...count, ...noStreak };
   const streak = count.streak + 1;
   const streakSince = streak === 1 ? now : count.streakSince;
@@ -57,13 +65,18 @@ export function afterPass(count: Count, now: number): Count {
     return { ...count, streak, streakSince };
   // A copy that was only slow to start has never been healthy, so it gets no penalty for flapping.
   const next = Math.min(longestHoldMs, Math.max(firstHoldMs, count.holdMs * 2));
-  return { ...trusted(now), holdMs: hasPassed ? next : 0 };
+  return { ...newPassingTally(now), holdMs: hasPassed ? next : 0 };
 }
 
-export function afterFailure(count: Count, check: Check, fault: CheckFault, now: number): Count {
+export function tallyAfterFailedProbe(
+  count: ProbeTally,
+  check: Check,
+  fault: CheckFault,
+  now: number,
+): ProbeTally {
   const { state, since } = count;
-  const failing = (holdMs: number): Count =>
-    resumed({
+  const failing = (holdMs: number): ProbeTally =>
+    resumeProbeTally({
       state: { status: 'failing', hasPassed: state.hasPassed, fault },
       since: now,
       holdMs,
@@ -92,10 +105,19 @@ const unmade: CheckFault = {
  * has had no result for `CheckStartSec=` fails, because a start or a rolling change waits for it.
  * @param voidMs - for how long no probe could be made
  */
-export function afterVoid(count: Count, check: Check, voidMs: number, now: number): Count {
+export function tallyAfterUnusableProbe(
+  count: ProbeTally,
+  check: Check,
+  voidMs: number,
+  now: number,
+): ProbeTally {
   const { status, isOutdated, hasPassed } = count.state;
   if ((status !== 'pending' && isOutdated !== true) || voidMs < check.startMs) return count;
-  return resumed({ state: { status: 'failing', hasPassed, fault: unmade }, since: now, holdMs: 0 });
+  return resumeProbeTally({
+    state: { status: 'failing', hasPassed, fault: unmade },
+    since: now,
+    holdMs: 0,
+  });
 }
 
 /** When a probe began and ended, in ms on the boot clock. */
@@ -105,7 +127,7 @@ interface Span {
 }
 
 /** Returns when the probe after this one is due. */
-export function nextProbeAt(count: Count, check: Check, { began, ended }: Span): number {
+export function nextProbeAt(count: ProbeTally, check: Check, { began, ended }: Span): number {
   const { type } = check.probe;
   const isPending = count.state.status === 'pending';
   if (type === 'container') {
@@ -120,13 +142,13 @@ export function nextProbeAt(count: Count, check: Check, { began, ended }: Span):
 }
 
 /** Returns a probe's timeout, shortened so that a start does not run far past `CheckStartSec=`. */
-export function timeoutOf({ state, since }: Count, check: Check, now: number): number {
+export function probeTimeoutMs({ state, since }: ProbeTally, check: Check, now: number): number {
   if (state.status !== 'pending') return check.timeoutMs;
   const leftMs = Math.ceil((since + check.startMs - now) / 1_000) * 1_000;
   return Math.min(check.timeoutMs, Math.max(2_000, leftMs));
 }
 
 /** Returns the state to publish for podman's own health check. Only failures are published. */
-export function advisory(state: CheckState): CheckState | undefined {
+export function advisoryCheckState(state: CheckState): CheckState | undefined {
   return state.status === 'failing' ? { ...state, isAdvisory: true } : undefined;
 }

@@ -1,25 +1,26 @@
 import { factsOf } from '@muster/core';
 import type { RunNote, Unsubscribe } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
-import type { Problem } from '../decide/states.ts';
+import type { AssignmentProblem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';
-import type { FileOptions } from '../prepare/placed-unit.ts';
+import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
 
 type Mounted = Pick<NonNullable<RunNote['active']>, 'mounted' | 'destinations'>;
 
 /**
- * Notices that a running service has lost its files. A mount sticks to a file or folder that is deleted
- * from the store, and the kernel detaches one whose mount point is deleted. The service then needs a
- * restart. The leader orders that, within `MaxUnavailable=`, when it sees the code `files-replaced`.
+ * Notices that a running service has lost its files. A mount sticks to a file or folder that is
+ * deleted from the store, and the kernel detaches one whose mount point is deleted. The service
+ * then needs a restart. The leader orders that, within `MaxUnavailable=`, when it sees the code
+ * `files-replaced`.
  */
-export class MountedFiles {
-  readonly #options: FileOptions;
+export class LostMountDetector {
+  readonly #options: UnitFilesOptions;
   readonly #onChange: () => void;
   #unsubscribe: Unsubscribe | undefined;
 
-  /** @param onChange - called when `problemOf` may have another answer */
-  constructor(options: FileOptions, onChange: () => void) {
+  /** @param onChange - called when `problemFromError` may have another answer */
+  constructor(options: UnitFilesOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }
@@ -50,7 +51,7 @@ export class MountedFiles {
   async problemOf(
     input: UnitInput,
     { mounted, destinations = {} }: Mounted,
-  ): Promise<Problem | null> {
+  ): Promise<AssignmentProblem | null> {
     const { assignment, checkpoint } = input;
     const { trees, unitHost } = this.#options;
     if (mounted === undefined || unitHost === undefined || assignment === null) return null;
