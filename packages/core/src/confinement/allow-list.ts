@@ -1,7 +1,274 @@
-import * as rules from './value-rules.ts';
+import { directorySpecifiers, pathBelow } from '../files/paths.ts';
+import { readSources } from '../files/sources.ts';
+import { readTreeLine } from '../files/tree-lines.ts';
+import { autoPort } from '../model/route.ts';
+import { readHealthCheck } from '../options/health-check.ts';
+import { fleetSection, lastFleetLine } from '../options/option-values.ts';
+import { parsePorts } from '../options/ports.ts';
+import { readResources } from '../options/resources.ts';
+import { groupBy } from '../runtime/group-by.ts';
 import { closestWithin } from '../text/suggestions.ts';
-import type { UnitOption } from '../unit-file/parser.ts';
-import type { OptionValueRule } from './value-rules.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+import { isPositiveIntegerUpTo, parseStrictBytes, parseStrictMilliCpus } from './amounts.ts';
+import { hasPrefix, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
+import type { RuleViolation } from './refusal.ts';
+import { formatPortSpan, ownDirectories, spansCoverPorts, splitAtBlanks } from './sandbox.ts';
+import type { SandboxLimits } from './sandbox.ts';
+
+/** The part of `ProjectLimits` that concerns a single text. */
+export interface UnitTextLimits extends SandboxLimits {
+  /** The hosts that `Route=` may name. If null, they are unknown, and any host passes. */
+  readonly hosts: readonly string[] | null;
+}
+
+/** The unit names in the revision. If null, any name with the project's prefix passes. */
+export type RevisionUnits = Pick<ReadonlySet<string>, 'has'> | null;
+
+/** Returns the information about the unit and its project that the rules need for each line. */
+export function ruleContextOf(
+  name: string,
+  file: UnitFile,
+  limits: UnitTextLimits,
+  units: RevisionUnits,
+) {
+  const { isTemplate } = parseUnitName(name);
+  // A template never runs, so it is checked as instance 1. Real instances are checked separately.
+  const instance = isTemplate ? name.replace('@.', '@1.') : name;
+  const expand = (text: string): string => expandSpecifiers(text, instance);
+  const destinations = new Set(readSources(file).sources.flatMap((each) => each.destination ?? []));
+  return {
+    ...limits,
+    prefix: prefixOf(limits.project),
+    revision: units,
+    instance,
+    expand,
+    /** Whether the text depends on the instance, and so cannot be checked for a template. */
+    isOpen: (text: string): boolean => isTemplate && /%[inN]/.test(text),
+    directories: new Set(ownDirectories(instance, file)),
+    destinations: groupBy([...destinations], expand),
+    strayCheck: isTemplate ? null : strayCheck(name, file),
+  };
+}
+
+export type RuleContext = ReturnType<typeof ruleContextOf>;
+
+/** Validates a non-empty value without line breaks. Returns the violation, or null if it passes. */
+type Rule = (value: string, context: RuleContext) => RuleViolation | null;
+
+const any: Rule = () => null;
+
+function oneOf(...values: readonly string[]): Rule {
+  const phrase = `is not allowed in a confined project: write one of ${values.join(', ')}`;
+  return (value) => (values.includes(value) ? null : ['confined-value', phrase]);
+}
+
+const command: Rule = (value, { expand }) => {
+  // systemd removes quotes and escapes before it looks for "+" and "!", which give root.
+  const [program = ''] = splitAtBlanks(value);
+  if (!/^-?[\w./][\w./-]*$/.test(expand(program))) {
+    return [
+      'confined-command',
+      'has to begin with a plain program in a confined project: write its name or path without quotes or specifiers, and with no prefix but "-"',
+    ];
+  }
+  // Runs and checks expand specifiers first, and an empty instance could leave a bare ";".
+  if (!/[ \t](?:%[iI])*;/.test(value)) return null;
+  return [
+    'confined-command',
+    'has a ";" after a space, which could begin a command outside the sandbox: remove the space, or write one line for each command',
+  ];
+};
+
+/** Allows only units of the same revision, and the host units in `others`. */
+function dependency(...others: readonly string[]): Rule {
+  return (value, { project, revision, expand, isOpen }) => {
+    const isKnown = (word: string): boolean =>
+      isOwnUnit(project, expand(word)) && (isOpen(word) || (revision?.has(expand(word)) ?? true));
+    if (splitAtBlanks(value).every((word) => others.includes(word) || isKnown(word))) return null;
+    const allowed = ['units that are applied with this one', ...others].join(', ');
+    return [
+      'confined-dependency',
+      `names a unit that ${project} does not have: name only ${allowed}`,
+    ];
+  };
+}
+
+/** Like `dependency`, but refuses templates, whose implicit instances would bypass the quota. */
+function started(...others: readonly string[]): Rule {
+  return (value, context) =>
+    context.expand(value).includes('@.')
+      ? ['confined-dependency', 'would start an instance outside the quota: name the instance']
+      : dependency(...others)(value, context);
+}
+
+const patterns: Rule = (value, { project, prefix, expand }) =>
+  splitAtBlanks(expand(value)).every((w) => hasPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w))
+    ? null
+    : [
+        'confined-dependency',
+        `could match units of others: begin each name or pattern with ${prefix}, and use no quotes or backslashes`,
+      ];
+
+const directories: Rule = (value, { project, prefix, expand }) =>
+  splitAtBlanks(value).every((word) => isOwnName(project, expand(word)))
+    ? null
+    : [
+        'confined-directory',
+        `is not a directory of ${project}: write a name such as ${prefix}data, with that prefix and only a-z, 0-9, "-" and "."`,
+      ];
+
+const workingDirectory: Rule = (value, context) => {
+  const path = expandPath(value.replace(/^-/, ''), context).replace(/\/$/, '');
+  if (context.directories.has(path) || context.destinations.has(path)) return null;
+  return [
+    'confined-directory',
+    `is not a directory of this unit: name a destination of Files=, or for example /var/lib/${context.prefix}data with StateDirectory=${context.prefix}data`,
+  ];
+};
+
+function expandPath(path: string, { expand }: RuleContext): string {
+  return expand(path.replace(/^%[CLSt](?=\/)/, (top) => directorySpecifiers[top] ?? top));
+}
+
+function isOwnCredentialPath(path: string, context: RuleContext): boolean {
+  return isOwnName(context.project, pathBelow('/run/credstore', expandPath(path, context)) ?? '');
+}
+
+const credential: Rule = (value, context) => {
+  const { project, prefix, expand } = context;
+  const [id = '', source = id, ...rest] = value.split(':');
+  const isOwn = isOwnName(project, expand(source)) || isOwnCredentialPath(source, context);
+  if (isOwn && rest.length === 0 && /^\w[\w.@-]*$/.test(expand(id))) return null;
+  return [
+    'confined-credential',
+    `is not a credential of ${project}: write LoadCredential=${prefix}NAME or LoadCredential=ID:${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
+  ];
+};
+
+const environmentFile: Rule = (value, context) => {
+  const path = value.replace(/^-/, '');
+  if (expandPath(path, context) === '/run/muster/machine.env') return null;
+  if (isOwnCredentialPath(path, context)) return null;
+  return [
+    'confined-credential',
+    `would be read by root: name a credential as /run/credstore/${context.prefix}NAME, or /run/muster/machine.env, or write Environment=`,
+  ];
+};
+
+function amount(passes: (value: string) => boolean, what: string): Rule {
+  const phrase = `is not an amount that a confined project may have: write ${what}`;
+  return (value) => (passes(value) ? null : ['confined-amount', phrase]);
+}
+
+const memory = amount((v) => parseStrictBytes(v) !== null, 'a size from 1M up, such as 512M');
+const cpu = amount((v) => parseStrictMilliCpus(v) !== null, 'a whole percentage, such as 50%');
+const tasks = amount((v) => isPositiveIntegerUpTo(v, 4096), 'a number from 1 to 4096');
+const openFiles = amount((value) => {
+  const [soft = '', hard = soft, ...rest] = value.split(':');
+  return (
+    rest.length === 0 &&
+    isPositiveIntegerUpTo(hard, 65_536) &&
+    isPositiveIntegerUpTo(soft, Number(hard))
+  );
+}, 'a number from 1 to 65536, or SOFT:HARD');
+
+/** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */
+const localPort = /^(?:(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\]):)?[1-9]\d*(?:-\d+)?(?:\/(?:tcp|udp))?$/;
+
+function isOwnPort(word: string, context: RuleContext): boolean {
+  const text = context.expand(word);
+  if (!localPort.test(text)) return false;
+  if (context.isOpen(word)) return true;
+  const range = parsePorts(text);
+  return range !== null && spansCoverPorts(context.ports, range.port, range.last);
+}
+
+function portFault({ project, ports: spans }: RuleContext): RuleViolation {
+  const remedy =
+    spans.length === 0
+      ? `ask an admin for some, with musterctl limits set ${project} --ports`
+      : `write one of ${spans.map(formatPortSpan).join(', ')}, with no address but 127.0.0.1 or [::1]`;
+  return ['confined-port', `is not a port of ${project}: ${remedy}`];
+}
+
+const ports: Rule = (value, context) => {
+  if (context.instance.endsWith('.timer'))
+    return [
+      'confined-port',
+      'is not for a timer, which listens on nothing: move it to the service',
+    ];
+  const isOwn = (word: string): boolean =>
+    word === 'auto' ? context.ports.length > 0 : isOwnPort(word, context);
+  return splitAtBlanks(value.replaceAll(',', ' ')).every(isOwn) ? null : portFault(context);
+};
+
+const listen: Rule = (value, context) =>
+  isOwnPort(value, context) && !/[/-]/.test(context.expand(value)) ? null : portFault(context);
+
+/** Returns the effective `Check=` value if it probes a port that the unit does not declare. */
+function strayCheck(name: string, file: UnitFile): string | null {
+  const claims = readResources(file, name).resources?.ports ?? [];
+  const probe = readHealthCheck({ file, name, ports: claims }, () => null).check?.probe;
+  if (probe === undefined || !('port' in probe) || probe.port === autoPort) return null;
+  return claims.some(({ port }) => port === probe.port) ? null : lastFleetLine(file, 'Check');
+}
+
+function fleetLine(name: string, value: string): UnitFile {
+  return { options: [{ section: fleetSection, name, value }] };
+}
+
+const check: Rule = (value, context) => {
+  const text = lastFleetLine(fleetLine('Check', value), 'Check') ?? '';
+  if (/^exec(?:\s|$)/.test(text)) {
+    const line = text.slice('exec'.length).trim();
+    // A trailing backslash would join the next line to the command once the quotes are removed.
+    if (!line.endsWith('\\')) return command(line, context);
+    return ['confined-command', 'ends in a backslash: remove it, or quote the last word'];
+  }
+  if (text !== context.strayCheck) return null;
+  return ['confined-port', 'asks a port that the unit does not name: add that port to Ports='];
+};
+
+/** Checks the host of a route. `readRouteLines` already refuses ports that the unit lacks. */
+const route: Rule = (value, { project, hosts, expand, isOpen }) => {
+  const [, host] = /^(?:http:\/\/)?([\w.%-]+)(?:[/ \t]|$)/.exec(value) ?? [];
+  if (host === undefined)
+    return ['confined-host', 'has to begin with a plain host: write it like Route=example.com/api'];
+  if (hosts === null || isOpen(host) || hosts.includes(expand(host))) return null;
+  const ask = `ask an admin for it, with musterctl limits set ${project} --hosts`;
+  const remedy = hosts.length === 0 ? ask : `write one of ${hosts.join(', ')}, or ${ask}`;
+  return ['confined-host', `is not for a host of ${project}: ${remedy}`];
+};
+
+/** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
+function destinationFault(
+  written: string,
+  { project, expand, destinations }: RuleContext,
+): RuleViolation | null {
+  const path = expand(written);
+  if (path.length > 255 || !/^\/srv(?:\/\.?\w[\w.@-]*)+$/.test(path)) {
+    return [
+      'confined-files',
+      `needs a plain destination below /srv in a confined project: write it like Files=../dist:/srv/${project}`,
+    ];
+  }
+  // Nested destinations are refused, as a symlink in the outer one could redirect the inner mount.
+  const above = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+  const outer =
+    above.find((other) => destinations.has(other)) ??
+    destinations.get(path)?.find((other) => other !== written);
+  if (outer === undefined) return null;
+  return ['confined-files', `lies in the destination ${outer}: choose one beside it`];
+}
+
+const files: Rule = (value, context) => {
+  const [source] = readSources(fleetLine('Files', value)).sources;
+  return destinationFault(source?.destination ?? '', context);
+};
+
+const tree: Rule = (value, context) =>
+  destinationFault(readTreeLine(value)?.place.replace(/:arch=[\w-]+$/, '') ?? '', context);
 
 /*
  * Unlisted options are refused. A sandbox alone is not enough, because systemd acts as root
@@ -11,73 +278,68 @@ import type { OptionValueRule } from './value-rules.ts';
 
 const network = ['network.target', 'network-online.target', 'nss-lookup.target'];
 
-const table: Readonly<
-  Record<string, readonly (readonly [names: string, rule: OptionValueRule])[]>
-> = {
+const table: Readonly<Record<string, readonly (readonly [names: string, rule: Rule])[]>> = {
   Unit: [
-    ['Description Documentation StartLimitIntervalSec StartLimitBurst', rules.any],
-    ['After', rules.dependency(...network)],
-    ['Before PartOf', rules.dependency()],
-    ['Wants', rules.started(...network)],
-    ['Requires BindsTo OnFailure', rules.started()],
+    ['Description Documentation StartLimitIntervalSec StartLimitBurst', any],
+    ['After', dependency(...network)],
+    ['Before PartOf', dependency()],
+    ['Wants', started(...network)],
+    ['Requires BindsTo OnFailure', started()],
   ],
   Service: [
-    ['Environment UnsetEnvironment SetCredential UMask SyslogIdentifier IOAccounting', rules.any],
-    ['Restart RestartSec RestartSteps RestartMaxDelaySec RestartMode', rules.any],
-    ['RestartPreventExitStatus RestartForceExitStatus RestartKillSignal', rules.any],
-    ['TimeoutSec TimeoutStartSec TimeoutStopSec TimeoutAbortSec', rules.any],
-    ['RuntimeMaxSec WatchdogSec RemainAfterExit SuccessExitStatus', rules.any],
-    ['NotifyAccess KillSignal OOMPolicy', rules.any],
-    ['ExecCondition ExecStartPre ExecStart ExecStartPost', rules.command],
-    ['ExecReload ExecStop ExecStopPost', rules.command],
-    ['Type', rules.oneOf('simple', 'exec', 'forking', 'oneshot', 'notify', 'notify-reload')],
-    ['KillMode', rules.oneOf('control-group', 'mixed')],
+    ['Environment UnsetEnvironment SetCredential UMask SyslogIdentifier IOAccounting', any],
+    ['Restart RestartSec RestartSteps RestartMaxDelaySec RestartMode', any],
+    ['RestartPreventExitStatus RestartForceExitStatus RestartKillSignal', any],
+    ['TimeoutSec TimeoutStartSec TimeoutStopSec TimeoutAbortSec', any],
+    ['RuntimeMaxSec WatchdogSec RemainAfterExit SuccessExitStatus', any],
+    ['NotifyAccess KillSignal OOMPolicy', any],
+    ['ExecCondition ExecStartPre ExecStart ExecStartPost', command],
+    ['ExecReload ExecStop ExecStopPost', command],
+    ['Type', oneOf('simple', 'exec', 'forking', 'oneshot', 'notify', 'notify-reload')],
+    ['KillMode', oneOf('control-group', 'mixed')],
     // `RuntimeDirectory=` is left out: it could fill /run, which stops systemd's reloads and
     // musterd.
-    ['StateDirectory CacheDirectory LogsDirectory', rules.directories],
+    ['StateDirectory CacheDirectory LogsDirectory', directories],
     [
       'StateDirectoryMode CacheDirectoryMode LogsDirectoryMode',
-      rules.oneOf('0700', '0750', '0755', '700', '750', '755'),
+      oneOf('0700', '0750', '0755', '700', '750', '755'),
     ],
-    ['WorkingDirectory', rules.workingDirectory],
-    ['LoadCredential', rules.credential],
-    ['EnvironmentFile', rules.environmentFile],
+    ['WorkingDirectory', workingDirectory],
+    ['LoadCredential', credential],
+    ['EnvironmentFile', environmentFile],
     // Percentages are refused, as the scheduler would reserve them whatever `MemoryMax=` says.
-    ['MemoryMax MemoryHigh', rules.memory],
-    ['CPUQuota', rules.cpu],
-    ['TasksMax', rules.tasks],
-    ['LimitNOFILE', rules.openFiles],
+    ['MemoryMax MemoryHigh', memory],
+    ['CPUQuota', cpu],
+    ['TasksMax', tasks],
+    ['LimitNOFILE', openFiles],
   ],
   Timer: [
-    ['OnActiveSec OnBootSec OnStartupSec OnUnitActiveSec OnUnitInactiveSec', rules.any],
-    ['OnCalendar Persistent AccuracySec RandomizedDelaySec', rules.any],
-    ['Unit', rules.started()],
+    ['OnActiveSec OnBootSec OnStartupSec OnUnitActiveSec OnUnitInactiveSec', any],
+    ['OnCalendar Persistent AccuracySec RandomizedDelaySec', any],
+    ['Unit', started()],
   ],
   Socket: [
-    ['ListenStream ListenDatagram', rules.listen],
-    ['Backlog', rules.any],
-    ['Service', rules.started()],
+    ['ListenStream ListenDatagram', listen],
+    ['Backlog', any],
+    ['Service', started()],
   ],
   'X-Fleet': [
-    ['MachineMetadata PreferMetadata AvoidMetadata Spread Sticky Once OnPartition', rules.any],
-    ['Reschedule RescheduleLimit', rules.any],
-    ['RescheduleDelaySec RescheduleMaxDelaySec RescheduleResetSec', rules.any],
-    ['MaxUnavailable MinReadySec DrainSec Rollback CanarySec', rules.any],
-    ['CheckIntervalSec CheckTimeoutSec CheckStartSec CheckRestartSec', rules.any],
-    ['MachineOf Conflicts AvoidUnits SpreadUnits', rules.patterns],
-    ['Ports', rules.ports],
-    ['Check', rules.check],
-    ['Route', rules.route],
-    ['Files', rules.files],
+    ['MachineMetadata PreferMetadata AvoidMetadata Spread Sticky Once OnPartition', any],
+    ['Reschedule RescheduleLimit', any],
+    ['RescheduleDelaySec RescheduleMaxDelaySec RescheduleResetSec', any],
+    ['MaxUnavailable MinReadySec DrainSec Rollback CanarySec', any],
+    ['CheckIntervalSec CheckTimeoutSec CheckStartSec CheckRestartSec', any],
+    ['MachineOf Conflicts AvoidUnits SpreadUnits', patterns],
+    ['Ports', ports],
+    ['Check', check],
+    ['Route', route],
+    ['Files', files],
   ],
-  'X-Files': [['Tree', rules.tree]],
+  'X-Files': [['Tree', tree]],
 };
 
 /** The rule for each option that confined units may use, by section and then by option. */
-export const confinedOptionAllowList: ReadonlyMap<
-  string,
-  ReadonlyMap<string, OptionValueRule>
-> = new Map(
+export const confinementAllowList: ReadonlyMap<string, ReadonlyMap<string, Rule>> = new Map(
   Object.entries(table).map(([section, rows]) => [
     section,
     new Map(rows.flatMap(([names, rule]) => names.split(' ').map((name) => [name, rule]))),
@@ -85,7 +347,7 @@ export const confinedOptionAllowList: ReadonlyMap<
 );
 
 /** The sections that a confined unit may have, by unit type. */
-export const confinedSectionAllowList: ReadonlyMap<string, readonly string[]> = new Map([
+export const confinedSections: ReadonlyMap<string, readonly string[]> = new Map([
   ['service', ['Unit', 'Service', 'X-Fleet', 'X-Files']],
   ['timer', ['Unit', 'Timer', 'X-Fleet']],
   ['socket', ['Unit', 'Socket', 'X-Fleet']],
@@ -113,14 +375,14 @@ const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
 ];
 
 /** Says what to write in place of an option that is not allowed. */
-export function remedyForRefusedOption(
+export function remedyForOption(
   { section, name }: UnitOption,
   sections: readonly string[],
 ): string {
-  const home = sections.find((each) => confinedOptionAllowList.get(each)?.has(name));
+  const home = sections.find((each) => confinementAllowList.get(each)?.has(name));
   if (home !== undefined) return `write it in [${home}]`;
   const known = remedies.find(([names]) => names.test(name));
   if (known !== undefined) return known[1];
-  const near = closestWithin(name, confinedOptionAllowList.get(section)?.keys() ?? [], 1);
+  const near = closestWithin(name, confinementAllowList.get(section)?.keys() ?? [], 1);
   return near === null || near === name ? 'remove it' : `remove it, or write ${near}=`;
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { escapes } from '../testing/escapes.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { confinedOptionAllowList } from './allow-list.ts';
+import { confinementAllowList } from './allow-list.ts';
 import { quotaUseOf } from './amounts.ts';
 import { checkMarkedText, confineUnit } from './confine-unit.ts';
 import { readMark } from './mark.ts';
@@ -147,7 +147,7 @@ test('the manual has the allowed options, the sandbox and the codes', () => {
       ?.sort(),
   ]);
   expect(listed).toEqual(
-    [...confinedOptionAllowList].map(([section, rules]) => [section, [...rules.keys()].sort()]),
+    [...confinementAllowList].map(([section, rules]) => [section, [...rules.keys()].sort()]),
   );
   const text = confined(web, `${service}StateDirectory=shop-db\n`);
   expect(page).toContain(`ini\n${text.slice(text.indexOf('User='))}\`\`\``);

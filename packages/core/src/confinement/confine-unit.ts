@@ -6,22 +6,22 @@ import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 import {
-  confinedSectionAllowList,
-  confinedOptionAllowList,
-  remedyForRefusedOption,
+  confinedSections,
+  confinementAllowList,
+  remedyForOption,
+  ruleContextOf,
 } from './allow-list.ts';
-import { confinementVersion, confinementMarkOption, readMark } from './mark.ts';
+import type { RevisionUnits, RuleContext, UnitTextLimits } from './allow-list.ts';
+import { confinementMarkOption, confinementVersion, readMark } from './mark.ts';
 import { isConfinableName, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
 import { refusalForLine, refusalForUnit } from './refusal.ts';
-import type { RuleViolation, Refusal } from './refusal.ts';
+import type { Refusal, RuleViolation } from './refusal.ts';
 import {
   defaultLimitOptions,
   impliedByDynamicUser,
   sandboxLimitsIn,
   sandboxOptions,
 } from './sandbox.ts';
-import { createRuleContext } from './value-rules.ts';
-import type { RuleContext, RevisionUnitNames, UnitTextLimits } from './value-rules.ts';
 
 interface ConfinedUnit {
   /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
@@ -40,7 +40,7 @@ export function confineUnit(
   name: string,
   text: string,
   limits: UnitTextLimits,
-  units: RevisionUnitNames,
+  units: RevisionUnits,
 ): ConfinedUnit {
   try {
     return confineLines(name, [...locateOptions(text)], limits, units);
@@ -58,11 +58,11 @@ function confineLines(
   name: string,
   lines: readonly (UnitOption & { readonly line: number })[],
   limits: UnitTextLimits,
-  units: RevisionUnitNames,
+  units: RevisionUnits,
 ): ConfinedUnit {
   const { type } = parseUnitName(name);
   const file = { options: lines.map(onOneLine) };
-  const sections = confinedSectionAllowList.get(type);
+  const sections = confinedSections.get(type);
   if (sections === undefined || quadletTypeIn(file) !== null) {
     const message =
       'a confined project has only services, timers and sockets, and no containers: write a .service, and bring its program with Files=';
@@ -70,7 +70,7 @@ function confineLines(
   }
   const forced = [...sandboxOptions(type, file, limits), confinementMarkOption(limits.project)];
   const repeated = new Set([...forced, ...tolerated(type, file, limits.project)].map(keyOf));
-  const context = createRuleContext(name, file, limits, units);
+  const context = ruleContextOf(name, file, limits, units);
   const refusals = nameRefusals(name, limits.project);
   const own: UnitOption[] = [];
   for (const line of lines) {
@@ -116,12 +116,12 @@ function faultOf(
 ): RuleViolation | null {
   const { section, name, value } = option;
   const rule = sections.includes(section)
-    ? confinedOptionAllowList.get(section)?.get(name)
+    ? confinementAllowList.get(section)?.get(name)
     : undefined;
   if (rule === undefined) {
     const isForced = forced.some((each) => each.section === section && each.name === name);
     const where = `in a confined project${isForced ? ', whose sandbox sets it' : ''}`;
-    const phrase = `is not allowed ${where}: ${remedyForRefusedOption(option, sections)}`;
+    const phrase = `is not allowed ${where}: ${remedyForOption(option, sections)}`;
     return [isForced ? 'confined-sandbox' : 'confined-option', phrase];
   }
   // systemd stops reading at a noncharacter, and a regex treats a separator as a line break.

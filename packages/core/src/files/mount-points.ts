@@ -3,7 +3,7 @@ import { InvalidInputError } from '../runtime/errors.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import type { ManifestEntry } from './manifest.ts';
 import { layoutOf, mountAround } from './mounts.ts';
-import type { Layout, UnitMount, TreePath } from './mounts.ts';
+import type { Layout, TreePath, UnitMount } from './mounts.ts';
 import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
 import { placeOf, readSources } from './sources.ts';
 import type { FileSource } from './sources.ts';

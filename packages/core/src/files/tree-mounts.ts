@@ -19,7 +19,7 @@ export interface StoredImage {
 export const storedImageRepository = 'localhost/muster-files';
 
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
-export interface Placement {
+export interface MountContext {
   readonly unit: string;
   /** Returns the digest of a source's tree, and the tree's path in the local store. */
   readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
@@ -34,7 +34,7 @@ export interface Placement {
 export function placeFiles(
   file: UnitFile,
   layout: Layout,
-  placement: Placement,
+  placement: MountContext,
 ): { file: UnitFile; image: StoredImage | null } {
   const options = [...file.options];
   let image: StoredImage | null = null;
@@ -62,7 +62,7 @@ export function placeFiles(
 
 type Line = readonly [option: string, value: string];
 
-function storePath({ place, inside }: TreePath, { treeAt }: Placement): string {
+function storePath({ place, inside }: TreePath, { treeAt }: MountContext): string {
   return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
 }
 
@@ -78,7 +78,7 @@ function storedImage(
   transport: string,
   { place, inside }: TreePath,
   reference: string,
-  { treeAt }: Placement,
+  { treeAt }: MountContext,
 ): StoredImage {
   const { digest, path } = treeAt(place);
   // One tree can contain several images, so the tag also identifies the image within the tree.
@@ -89,7 +89,10 @@ function storedImage(
   };
 }
 
-function destinationsOf({ mounts }: Layout, placement: Placement): { from: string; to: string }[] {
+function destinationsOf(
+  { mounts }: Layout,
+  placement: MountContext,
+): { from: string; to: string }[] {
   return mounts.flatMap(({ what, destination }) =>
     typeof what === 'object' && destination !== undefined
       ? { from: storePath(what, placement), to: destination }
@@ -97,7 +100,7 @@ function destinationsOf({ mounts }: Layout, placement: Placement): { from: strin
   );
 }
 
-function containerLines(layout: Layout, placement: Placement, hasImage: boolean): Line[] {
+function containerLines(layout: Layout, placement: MountContext, hasImage: boolean): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
   return [
     ...destinationsOf(layout, placement).map(({ from, to }): Line => [
@@ -109,7 +112,7 @@ function containerLines(layout: Layout, placement: Placement, hasImage: boolean)
   ];
 }
 
-function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Line[] {
+function serviceLines(file: UnitFile, layout: Layout, placement: MountContext): Line[] {
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
@@ -127,7 +130,7 @@ function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Lin
   return lines;
 }
 
-function rootLines(file: UnitFile, layout: Layout, { hostsFile }: Placement): Line[] {
+function rootLines(file: UnitFile, layout: Layout, { hostsFile }: MountContext): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.

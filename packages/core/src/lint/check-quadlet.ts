@@ -7,10 +7,10 @@ import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import {
   declaredQuadletTypes,
-  followQuadletReferences,
+  followQuadletRefs,
   lastOptionUnquoted,
   mountSources,
-  referencedQuadletFiles,
+  referencedQuadlets,
   splitFiles,
   unquote,
 } from '../quadlet/stored-text.ts';
@@ -94,7 +94,7 @@ function cgroupProblems(file: UnitFile): string[] {
 
 function fileProblems(file: UnitFile, fileName: string): string[] {
   const { embedded } = splitFiles(file);
-  const missing = [...followQuadletReferences(file, (name) => embedded.get(name))]
+  const missing = [...followQuadletRefs(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
   // Most relative paths become `Files=` sources. The rest would be meaningless on a machine.
@@ -128,7 +128,7 @@ function imageWarnings(file: UnitFile, section: string): string[] {
   const named = splitFiles(file).embedded.get(given);
   const image = named === undefined ? given : lastOptionUnquoted(named, 'Image', 'Image');
   if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
-  if (image === '' || referencedQuadletFiles(file).includes(image)) return [];
+  if (image === '' || referencedQuadlets(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [
       `Image=${image} is known only when the container starts, so it is not pulled before the old one is stopped`,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { Assignment } from './assignment.ts';
-import { countOnMachines, countRestart, countersFor, hasCountersOf } from './restart-counters.ts';
+import { countersFor, countOnMachines, countRestart, hasCountersOf } from './restart-counters.ts';
 import type { UnitCounts } from './restart-counters.ts';
 
 const machines = ['m1', 'm2', 'm3'];

@@ -1,4 +1,4 @@
-import type { ProbeTarget, Probe } from '../model/check-state.ts';
+import type { Probe, ProbeTarget } from '../model/check-state.ts';
 import { autoPort } from '../model/route.ts';
 import { lastOptionUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';

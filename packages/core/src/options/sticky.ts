@@ -1,6 +1,6 @@
 import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
-import { containerCommandMounts, quadletMounts } from '../quadlet/mounts.ts';
+import { containerRunMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
 import { some } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -47,7 +47,7 @@ export function localDataMounts(file: UnitFile, name: string): WritableMount[] {
   );
   return [
     ...serviceDirectories(file),
-    ...commands.flatMap(containerCommandMounts),
+    ...commands.flatMap(containerRunMounts),
     ...quadletMounts(file),
   ]
     .map(({ option, source }) => ({ option, source: normalised(source, name) }))

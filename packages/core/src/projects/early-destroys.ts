@@ -11,7 +11,7 @@ import { excessPhrase, groupSizes, handoversOf, stepBudget } from './handovers.t
 import type { HandoverStepBudget } from './handovers.ts';
 import { heirsOf } from './renamed-units.ts';
 import type { RolloutScope } from './rollout-scope.ts';
-import { renamedUnitPreparation, presentProgress, unitProgress } from './unit-progress.ts';
+import { presentProgress, renamedUnitPreparation, unitProgress } from './unit-progress.ts';
 
 /** Which dropped units a rollout destroys before the new units are up. */
 interface EarlyDestroyPlan {

@@ -2,12 +2,7 @@ import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { rewriteAutoPortPublish } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
-import {
-  followQuadletReferences,
-  lastOptionUnquoted,
-  quadletTypeIn,
-  splitFiles,
-} from './stored-text.ts';
+import { followQuadletRefs, lastOptionUnquoted, quadletTypeIn, splitFiles } from './stored-text.ts';
 
 /** Returns the possible paths of podman's generator. As in systemd, the first existing one wins. */
 export function generatorPaths(manager: 'system' | 'user'): string[] {
@@ -22,7 +17,7 @@ export function generatorInput(file: UnitFile, unit: string): Map<string, string
   const ownName = type === null ? null : quadletFileName(unit, type);
   if (ownName === null) return new Map();
   const { own, embedded } = splitFiles(file);
-  const files = followQuadletReferences(own, (name) => embedded.get(name));
+  const files = followQuadletRefs(own, (name) => embedded.get(name));
   files.set(ownName, {
     options: [...rewriteAutoPortPublish(own), ...addedOptions(own), ...instanceName(own, unit)],
   });

@@ -2,7 +2,7 @@ import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 import {
-  followQuadletReferences,
+  followQuadletRefs,
   isPodmanTrue,
   quadletTypeIn,
   splitFiles,
@@ -55,7 +55,7 @@ export function neededImages(
   const { own, embedded } = splitFiles(file);
   const ownImage = readImage(own, expand);
   // An embedded pod or container is a unit of its own, which pulls its own images.
-  const named = followQuadletReferences(own, (name) =>
+  const named = followQuadletRefs(own, (name) =>
     /\.(?:image|volume)$/.test(name) ? embedded.get(name) : undefined,
   );
   const images = named.has(ownImage.source) ? [] : [ownImage];

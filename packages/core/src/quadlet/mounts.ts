@@ -38,7 +38,7 @@ export function quadletMounts(file: UnitFile): WritableMount[] {
 }
 
 /** Returns the writable mounts of a command line that runs docker or podman itself. */
-export function containerCommandMounts(command: string): WritableMount[] {
+export function containerRunMounts(command: string): WritableMount[] {
   const start = /\b(docker|podman)\s(?:[^;&|]{0,200}?\s)?(?:run|create)\s/.exec(command);
   if (start === null) return [];
   return argumentMounts(splitArguments(command.slice(start.index)), `${start[1]} `);

@@ -1,5 +1,5 @@
 import type { UnitFile } from '../unit-file/parser.ts';
-import { followQuadletReferences, quadletTypeIn, splitFiles } from './stored-text.ts';
+import { followQuadletRefs, quadletTypeIn, splitFiles } from './stored-text.ts';
 
 export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
 
@@ -22,7 +22,7 @@ export interface PodmanRequirements {
 /** Returns the newest type among a Quadlet file and the files that it names. */
 export function newestQuadletTypeUsed(file: UnitFile): LaterQuadletType | undefined {
   const { own, embedded } = splitFiles(file);
-  const names = [...followQuadletReferences(own, (name) => embedded.get(name)).keys()];
+  const names = [...followQuadletRefs(own, (name) => embedded.get(name)).keys()];
   return laterTypes.find(
     ({ type }) => quadletTypeIn(file) === type || names.some((name) => name.endsWith(`.${type}`)),
   )?.type;

@@ -51,7 +51,7 @@ export function mountSources(file: UnitFile): string[] {
 }
 
 /** Returns the Quadlet files that this file references directly, including unsupported types. */
-export function referencedQuadletFiles(file: UnitFile): string[] {
+export function referencedQuadlets(file: UnitFile): string[] {
   const names = [
     ...valuesOf(file, 'Image')
       .slice(-1)
@@ -90,7 +90,7 @@ export function unquote(value: string): string {
 
 /** Returns the units whose pod or network the container joins. */
 export function joinedUnits(file: UnitFile): string[] {
-  return referencedQuadletFiles(file)
+  return referencedQuadlets(file)
     .filter((name) => quadletTypeOf(name) !== 'image')
     .flatMap((name) => quadletUnitName(name) ?? []);
 }
@@ -116,16 +116,16 @@ export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<strin
  * Follows the references to other Quadlet files transitively.
  * @returns each name once, with the result of `read`
  */
-export function followQuadletReferences<T extends UnitFile>(
+export function followQuadletRefs<T extends UnitFile>(
   file: UnitFile,
   read: (name: string) => T | undefined,
 ): Map<string, T | undefined> {
   const found = new Map<string, T | undefined>();
-  const names = new Set(referencedQuadletFiles(file));
+  const names = new Set(referencedQuadlets(file));
   for (const name of names) {
     const named = unsupportedQuadlet(name) === null ? read(name) : undefined;
     found.set(name, named);
-    for (const next of named === undefined ? [] : referencedQuadletFiles(named)) names.add(next);
+    for (const next of named === undefined ? [] : referencedQuadlets(named)) names.add(next);
   }
   return found;
 }
@@ -140,7 +140,7 @@ export function embeddedOptions<T extends UnitOption>(
 ): T[] {
   const { embedded } = splitFiles(file);
   return [
-    ...followQuadletReferences(file, (name) => (embedded.has(name) ? undefined : read(name))),
+    ...followQuadletRefs(file, (name) => (embedded.has(name) ? undefined : read(name))),
   ].flatMap(([name, named]) =>
     (named?.options ?? [])
       .filter(isEmbedded)

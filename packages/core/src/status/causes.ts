@@ -2,7 +2,7 @@ import { knowsFeature } from '../model/feature-versions.ts';
 import { isHeld } from '../recovery/restore.ts';
 import { some } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
-import { findUnderReplicatedTrees, findLostTrees } from './file-causes.ts';
+import { findLostTrees, findUnderReplicatedTrees } from './file-causes.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
   findAbsentMachines,
@@ -11,24 +11,24 @@ import {
   findUnwritableDisks,
 } from './machine-causes.ts';
 import {
-  findPendingRestore,
-  findKeptUnits,
-  findStrayMachines,
   findDuplicateCluster,
+  findKeptUnits,
+  findPendingRestore,
+  findStrayMachines,
 } from './restore-causes.ts';
 import {
-  findExpiredRouteCertificates,
-  findExpiringRouteCertificates,
-  findMissingRouteCertificates,
+  findExpiredRouteCerts,
+  findExpiringRouteCerts,
   findMissingProxy,
+  findMissingRouteCerts,
+  findProxiesWithoutMusterd,
   findProxyProblems,
   findRefusedProxyCredentials,
-  findProxiesWithoutMusterd,
   findUnreachableCopies,
 } from './route-causes.ts';
 import {
   findDownServers,
-  findExpiringServerCertificates,
+  findExpiringServerCerts,
   findFailingBackups,
   findFullDatabases,
   findLostServerAddresses,
@@ -38,7 +38,7 @@ import {
 import {
   finderForCondition,
   findFailedTimerJobs,
-  findCopiesSkippedAfterBeingUp,
+  findNewlySkipped,
   findUnplacedUnits,
 } from './unit-causes.ts';
 
@@ -91,7 +91,7 @@ const finders = {
   },
   'database-full': findFullDatabases,
   'disk-low': findLowDisks,
-  'certificate-expiring': findExpiringServerCertificates,
+  'certificate-expiring': findExpiringServerCerts,
   'backup-failing': findFailingBackups,
   'notify-failing': ({ snapshot: { notified } }) => {
     if (notified?.failure === undefined) return [];
@@ -111,9 +111,9 @@ const finders = {
   'proxy-problem': findProxyProblems,
   'proxy-cannot-connect': findUnreachableCopies,
   'proxy-refuses': findRefusedProxyCredentials,
-  'route-certificate-missing': findMissingRouteCertificates,
-  'route-certificate-expired': findExpiredRouteCertificates,
-  'route-certificate-expiring': findExpiringRouteCertificates,
+  'route-certificate-missing': findMissingRouteCerts,
+  'route-certificate-expired': findExpiredRouteCerts,
+  'route-certificate-expiring': findExpiringRouteCerts,
   'units-kept': findKeptUnits,
   'unit-failed': finderForCondition('failed', ['has failed', 'have failed']),
   'unit-refused': finderForCondition('failed', ['has failed', 'have failed'], { isRefused: true }),
@@ -128,7 +128,7 @@ const finders = {
     'has an unknown result',
     'have an unknown result',
   ]),
-  'unit-skipped': findCopiesSkippedAfterBeingUp,
+  'unit-skipped': findNewlySkipped,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>

@@ -1,4 +1,4 @@
-import type { PendingUnitCode, PendingUnit } from '../interfaces/explainer.ts';
+import type { PendingUnit, PendingUnitCode } from '../interfaces/explainer.ts';
 import { loopRemedy } from '../model/maintenance.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';

@@ -87,7 +87,7 @@ export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
 };
 
 /** Finds hosts without a certificate. If there is no proxy, only that is reported. */
-export const findMissingRouteCertificates: CauseFinder = (evidence) => {
+export const findMissingRouteCerts: CauseFinder = (evidence) => {
   if (!hasProxy(evidence)) return [];
   const { units } = evidence.snapshot;
   const isNew = ({ copies }: RouteStatus): boolean =>
@@ -99,10 +99,10 @@ export const findMissingRouteCertificates: CauseFinder = (evidence) => {
   return certificatesThatAre('missing', overdue, 'There is no certificate for');
 };
 
-export const findExpiredRouteCertificates: CauseFinder = (evidence) =>
+export const findExpiredRouteCerts: CauseFinder = (evidence) =>
   certificatesThatAre('expired', statusOf(evidence).routes, 'The certificate has expired for');
 
-export const findExpiringRouteCertificates: CauseFinder = (evidence) =>
+export const findExpiringRouteCerts: CauseFinder = (evidence) =>
   certificatesThatAre('expiring', statusOf(evidence).routes, 'The certificate expires soon for');
 
 function certificatesThatAre(

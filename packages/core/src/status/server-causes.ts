@@ -114,7 +114,7 @@ export const findLowDisks = inReports((health) => {
   };
 });
 
-export const findExpiringServerCertificates = inReports((health, now) => {
+export const findExpiringServerCerts = inReports((health, now) => {
   const { hostname, certificateExpiresAt: end } = health;
   if (end === null || !isCertificateExpiring(health, now)) return null;
   const day = new Date(end).toISOString().slice(0, 10);

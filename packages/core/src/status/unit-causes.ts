@@ -9,7 +9,7 @@ import { storedFacts } from '../unit-facts/unit-facts.ts';
 import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
 import type { Condition } from './condition.ts';
 import { explainedFailure, failedChangePhrase, needsAttention } from './failure-phrases.ts';
-import type { CopyState, CauseFinder } from './finding.ts';
+import type { CauseFinder, CopyState } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
 /**
@@ -64,10 +64,7 @@ function failureKind({
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }
 
-export const findCopiesSkippedAfterBeingUp: CauseFinder = ({
-  snapshot: { assignments, states },
-  copies,
-}) =>
+export const findNewlySkipped: CauseFinder = ({ snapshot: { assignments, states }, copies }) =>
   copies.flatMap(({ unit, machine, condition, since }) => {
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];

@@ -1,4 +1,4 @@
-import { closestWord, closestWithin } from './suggestions.ts';
+import { closestWithin, closestWord } from './suggestions.ts';
 
 test.each([
   ['one letter missing', 'MachinID', 'MachineID'],
