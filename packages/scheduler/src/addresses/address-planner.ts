@@ -7,8 +7,8 @@ import { hasOpenRoutes, storedRoutes } from './granted-routes.ts';
 import { addressChange } from './listed-copies.ts';
 
 /**
- * Finds the address records that are out of date, and looks only at units whose records have
- * changed. A unit is looked at until the snapshot has its addresses, so a failed write is repeated.
+ * Finds outdated address records, checking only units whose records have changed. A unit stays
+ * queued until the snapshot has its addresses, so a failed write is retried.
  */
 export class AddressPlanner {
   #units = new Set<string>();
@@ -16,7 +16,7 @@ export class AddressPlanner {
   #failed: Absences = new Map();
   readonly #routed = new Set<string>();
 
-  /** The units that use a host, and some that have done so before. */
+  /** The units that have a `Route=`, and some that had one before. */
   get routed(): ReadonlySet<string> {
     return this.#routed;
   }
@@ -42,7 +42,7 @@ export class AddressPlanner {
     for (const machine of machines) this.#machines.add(machine);
   }
 
-  /** @param plan - made from this model, with these failed machines */
+  /** Returns the address writes. `plan` has to come from this model and these failures. */
   plan(model: Model, plan: Plan, failed: Absences): AddressChange[] {
     const { snapshot, unreadableUnits } = model;
     const names = this.#takeUnits(model, failed);

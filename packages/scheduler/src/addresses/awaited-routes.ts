@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { routeKey } from '@muster/core/routes';
 import { storedRoutes } from './granted-routes.ts';
 
-/** Returns the keys of the routes that a rollout launches, and that none of its units has in an address. */
+/** Returns the keys of routes that a rollout launches, but that none of its units publishes yet. */
 export function awaitedRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
   const [named, listed] = [new Set<string>(), new Set<string>()];
   for (const project of snapshot.projects.values()) {
@@ -12,7 +12,7 @@ export function awaitedRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
       if (desiredState !== 'launched') continue;
       for (const route of storedFacts(snapshot, name, hash).routing.routes ?? [])
         named.add(routeKey(route));
-      // An address that only waits for a successor must not count as that successor.
+      // Skip destroyed units, whose addresses only hold the route until the new unit has it.
       if (!snapshot.units.has(name)) continue;
       for (const route of storedRoutes(snapshot, name)) listed.add(routeKey(route));
     }

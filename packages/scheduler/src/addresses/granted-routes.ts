@@ -4,7 +4,7 @@ import { autoPort, hostUsesOf, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
-/** Gives the addresses of a unit only those routes for which proxies may use them, or wait for them. */
+/** Removes the routes whose host the unit does not own, and keeps those of copies that are down. */
 export function withGrantedRoutes(
   snapshot: ClusterSnapshot,
   name: string,
@@ -15,9 +15,9 @@ export function withGrantedRoutes(
     return addresses;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
   const named = new Set(hostUsesOf(snapshot, name).map(routeKey));
-  // A file that lacks a route may never come up, and then the route comes back with the rollback.
+  // Keep stored routes as placeholders: a new file without them may fail and be rolled back.
   const awaited = new Map(before.map((route) => [routeKey(route), { ...route, port: autoPort }]));
-  // In an adoption the unit and the host do not change their owner at the same moment.
+  // Keep hosts that the unit already has: in an adoption, unit and host change owner separately.
   const isGranted = ({ host }: Route): boolean =>
     before.some((route) => route.host === host) || mayGetHost(snapshot, name, host);
   return addresses.map(({ routes: own = [], isFailing, ...address }) => {
@@ -53,7 +53,7 @@ function mayGetHost(snapshot: ClusterSnapshot, name: string, host: string): bool
   const [unit, record] = [snapshot.units.get(name), snapshot.routes.get(host)];
   if (record === undefined) return false;
   if (unit !== undefined) return record.project === (unit.project?.name ?? null);
-  // The owner of a kept unit that the backup lacks is not known. As with names, it gets a host that is
-  // in use only at the end of the hold, when an operator has seen it.
+  // A kept unit that is not in the backup has no known owner. It gets a host that is in use only at
+  // the end of the hold, when an operator has reviewed it.
   return isHeld(snapshot.restore) || (record.project === null && record.paths.length === 0);
 }

@@ -4,7 +4,7 @@ import { autoPort, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
-/** A unit keeps a route that a rollout gives to another unit, until a copy of that one is up. */
+/** Lets a unit keep a route that a rollout moves to another unit, until that unit is up. */
 export function withHandedRoutes(
   snapshot: ClusterSnapshot,
   address: AddressContent,
@@ -21,7 +21,7 @@ export function withHandedRoutes(
   return kept.length === 0 ? address : { ...address, routes: [...routes, ...kept] };
 }
 
-/** The unit may listen elsewhere by now. With `autoPort` the route gets no requests. */
+/** Finds the route's port in the new address. Falls back to `autoPort`, which gets no requests. */
 function portFor({ port }: Route, { routes = [], ports }: AddressContent): number {
   const open = new Set([...routes, ...ports].map((each) => each.port));
   if (open.has(port)) return port;

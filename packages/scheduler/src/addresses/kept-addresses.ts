@@ -6,7 +6,7 @@ import { readResourceUser } from '../hosts/previous-content.ts';
 import { reachOf } from '../model/copy-address.ts';
 import type { AddressContent } from '../model/copy-address.ts';
 
-/** Returns the addresses of a unit's kept copies, with the ports of the files that they run with. */
+/** Returns the addresses of a unit's kept copies, with the ports of the files that they run. */
 export function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressContent[] {
   return keptCopiesOf(snapshot, name).flatMap((copy) => {
     const machine = snapshot.machines.get(copy.machine);
@@ -23,8 +23,8 @@ export function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressC
 }
 
 /**
- * Only its machine says that it has the copy. That draws the clients of a name in use only at the end
- * of the hold, when an operator has seen the kept units.
+ * Whether a kept copy is published. Only its machine vouches for it, so it joins a name that is in
+ * use only at the end of the hold, when an operator has reviewed the kept units.
  */
 function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): boolean {
   const { addresses, assignments, restore } = snapshot;

@@ -18,7 +18,7 @@ export interface Circumstances {
   readonly isAwaited?: (route: string) => boolean;
 }
 
-/** Returns the writes that bring the addresses of a unit up to date; null: they are. */
+/** Returns the writes that bring a unit's addresses up to date, or null if none are needed. */
 export function addressChange(
   model: Model,
   unit: string,
@@ -42,8 +42,8 @@ export function addressChange(
 }
 
 /**
- * Clients are sent to the machines that hold the unit, and to an old copy only while no holder is
- * up. A unit between two machines keeps its last address, so that its name stays known.
+ * Chooses the copies to publish: the holders, or an old copy while no holder is up. A unit between
+ * two machines keeps its last address, marked as down, so that its name stays known.
  */
 function listedCopies(
   model: Model,
@@ -74,7 +74,7 @@ function listedCopies(
   return copies.length > 0 || isOnItsWay(name) ? [...(stored?.values() ?? [])].map(asDown) : [];
 }
 
-/** Clients are sent to kept copies, unless the one copy that the unit should have is up elsewhere. */
+/** Publishes kept copies instead, unless the unit is not global and is up on another machine. */
 function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): AddressContent[] {
   const kept = keptAddresses(snapshot, name);
   if (kept.length === 0) return usual;
@@ -84,7 +84,7 @@ function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): A
   return others.some(({ isUp, machine }) => isUp && snapshot.machines.has(machine)) ? others : kept;
 }
 
-/** A renamed unit may have to end before its successor has a machine. Proxies hold requests meanwhile. */
+/** Keeps a destroyed unit's routes until the renamed unit has them. Proxies queue requests then. */
 function untilSuccessor(
   stored: readonly Address[],
   { isAwaited }: Circumstances,

@@ -9,14 +9,14 @@ import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/cor
 import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
-/** The way in which a copy fails a change. */
+/** Describes how a copy has failed a rolling change. */
 export type Fault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
 
 export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
   return storedFacts(snapshot, unit, hash).requirements;
 }
 
-/** Judges a copy that has had its turn. null: it has not failed the change, at least so far. */
+/** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
 export function faultOf(model: Model, copy: Assignment): Fault | null {
   const { unit, machine } = copy;
   const state = answeringState(model, unit, machine);
@@ -30,8 +30,8 @@ export function faultOf(model: Model, copy: Assignment): Fault | null {
 }
 
 /**
- * Judges a run that systemd may have replaced since. Without a check, a crash right after the start
- * is tolerated until the unit flaps, because many programs wait for their database in that way.
+ * Returns the fault for a crash, even if systemd has restarted the copy since. Without a health
+ * check, early crashes are tolerated until the unit flaps: many programs retry in that way.
  */
 export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
   const crash = unforgivenCrash(model, copy);
@@ -50,7 +50,7 @@ export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
   return { code: isLate ? 'crashed' : 'failed', reason, invocationId };
 }
 
-/** A copy that got its file before the present change began may have crashed weeks ago. */
+/** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
 export function unforgivenCrash(model: Model, copy: Assignment): Crash | null {
   const crash = answeringState(model, copy.unit, copy.machine)?.crash;
   const change = changeOf(model.snapshot, copy.unit);

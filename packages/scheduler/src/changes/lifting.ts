@@ -5,10 +5,10 @@ import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { crashFaultOf, faultOf, requirementsOf } from './faults.ts';
 
-/** A copy that has crashed after `MinReadySec=` proves nothing by staying up for that long again. */
+/** How long a copy that crashed after `MinReadySec=` has to stay up to count as recovered. */
 const afterCrashMs = 10 * 60_000;
 
-/** Returns the copy that has failed, if it is to run on with the new file. */
+/** Returns the copy that caused the failure, if it is still meant to run with the new file. */
 function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | null {
   const { unit, machine, hash, rolledBack } = failure;
   const record = snapshot.units.get(unit);
@@ -18,7 +18,7 @@ function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | 
   if (record?.desiredState !== 'launched' || rolledBack.some(isThis)) return null;
   const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
   const copy = copies.find((each) => isHolder(each) && isThis(each) && each.hash === hash) ?? null;
-  // After a restart by a move has failed, the old copy has the same file, but has not been restarted.
+  // After a restart by a move has failed, the old copy has the same file but was not restarted.
   const isOwnTurn = failure.isRestart === true || failure.id === record.rolling?.id;
   return isOwnTurn && copy !== null && waitsForTurn(record, copy) ? null : copy;
 }
@@ -27,7 +27,7 @@ function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment):
   return failure.code === 'crashed' || crashFaultOf(model, copy)?.code === 'crashed';
 }
 
-/** Returns the failed copy if it has been up with the new file for long enough since. */
+/** Returns the failed copy if it has since been up with the new file for long enough. */
 export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignment | null {
   const { model, upTimer } = plan;
   const copy = retriedCopy(model, failure);
@@ -43,7 +43,7 @@ export function isSetAside({ snapshot }: Model, failure: ChangeFailure): boolean
   return isStopped && nextAfterStop(snapshot, failure) !== null;
 }
 
-/** Whether the failed copy is on its way up again, so that the change may go on in a moment. */
+/** Whether the failed copy is starting again, so that the change may soon resume. */
 export function mayBeLiftedSoon(model: Model, failure: ChangeFailure): boolean {
   const copy = retriedCopy(model, failure);
   if (copy === null || failure.code === 'companion' || !model.hosts.has(copy.machine)) return false;

@@ -2,23 +2,23 @@ import { hasCountersOf, isHolder, parseUnitName, waitsForTurn } from '@muster/co
 import type { Assignment, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
 
-/** A copy with the record of its unit. */
+/** One copy in a rolling change, with the record of its unit. */
 export interface Member {
   readonly unit: Unit;
   readonly copy: Assignment;
 }
 
-/** The units of one `change/` record, as far as rolling changes have concerned them. */
+/** The units and copies that belong to one `change/` record. */
 export interface Members {
-  /** Sorted by name. */
+  /** The units that have had a rolling change, sorted by name. */
   readonly units: readonly Unit[];
   /** The launched copies that wait for their turn. */
   readonly waiting: readonly Member[];
-  /** The other launched copies. */
+  /** The launched copies that have had their turn. */
   readonly updated: readonly Member[];
 }
 
-/** @param name - of a template or a unit */
+/** Collects the members of the rolling change of the template or unit with this name. */
 export function membersOf({ snapshot, instances }: Model, name: string): Members {
   const names = parseUnitName(name).isTemplate ? [...(instances.get(name) ?? [])].sort() : [name];
   const units = names
@@ -34,7 +34,7 @@ export function membersOf({ snapshot, instances }: Model, name: string): Members
   return { units, waiting, updated };
 }
 
-/** Whether the assignment says what the unit's record does, so that its state can be judged. */
+/** Whether the assignment matches the unit's record, so that the copy's state is meaningful. */
 export function isCurrent({ unit, copy }: Member): boolean {
   return (
     copy.hash === unit.hash &&

@@ -12,12 +12,12 @@ import { reviewChange } from './review.ts';
 import type { Review } from './review.ts';
 import { companionsOf, withRollback } from './rollbacks.ts';
 
-/** By the name of the record. */
+/** The evaluations of rolling changes, by the name of the template or unit. */
 export type Reviews = ReadonlyMap<string, Review>;
 
 /**
- * Judges the rolling changes that are under way or about to begin. It has to run before moves and
- * turns are decided, and `changeWrites` after them.
+ * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves
+ * and turns are decided, and `changeWrites` after them.
  */
 export function reviewChanges(plan: PlanState): Reviews {
   const { pending, snapshot } = plan.model;
@@ -62,8 +62,8 @@ function lostMembers({ model: { assigned, snapshot }, options }: PlanState): Set
 }
 
 /**
- * After a complete change, gives the new file to copies that wait for their lost machine. It would
- * otherwise boot with the replaced file, and keep that while a later change is stuck.
+ * After a completed change, assigns the new file to copies that are tied to a lost machine. That
+ * machine would otherwise boot with the old file, and keep it while a later change is stuck.
  */
 function updateLostCopies({ model, options, turns }: PlanState, name: string): void {
   const { waiting, updated } = membersOf(model, name);
@@ -103,7 +103,7 @@ function rollBackCompanions(model: Model, reviews: Map<string, Review>, failed: 
   }
 }
 
-/** Returns what has to be written before the plan's assignments. */
+/** Returns the `change/` records that have to be written before the plan's assignments. */
 export function changeWrites(
   { model, turns }: PlanState,
   reviews: Reviews,
@@ -129,7 +129,7 @@ export function changeWrites(
   return { changeWrites: writes, findsFailure };
 }
 
-/** The map of good files is replaced only when it changes. */
+/** Compares `good` by identity, because that map is replaced only when it changes. */
 function isSame(stored: Change | null, next: ChangeContent | null): boolean {
   if (stored === null || next === null) return stored === next;
   const textOf = ({ requests, failures, trials, forgiven }: ChangeContent): string =>

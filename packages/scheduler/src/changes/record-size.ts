@@ -1,13 +1,13 @@
 import type { ChangeContent } from '@muster/core';
 
-/** etcd writes 1.4 MB at once, and a record that it refuses would hold up every plan. */
+/** etcd limits a write to 1.4 MB, and a record that it refuses would block every plan. */
 const maxListBytes = 600_000;
-/** Besides the unit's name, an entry has at most a hash or a machine id, and the names of its fields. */
+/** The most bytes in an entry besides the unit's name: a hash or machine id, and field names. */
 const entryBytes = 64;
 
 /**
- * Cuts the two lists that grow with the instances, beyond about 7,500 of them. An instance without
- * its own good file has that of another one. A copy that is not listed is not rolled back.
+ * Truncates `good` and `rolledBack` beyond about 7,500 instances. An instance without an entry in
+ * `good` uses that of another one. A copy that is not in `rolledBack` is not rolled back.
  */
 export function withinLimits(record: ChangeContent): ChangeContent {
   const good = [...record.good].filter(takesUpToLimit(([unit]) => unit));

@@ -27,21 +27,21 @@ import { hasAgent, isCurrent, membersOf } from './members.ts';
 import type { Member, Members } from './members.ts';
 import { mayRollBack, withRollback } from './rollbacks.ts';
 
-/** How the change of one template or unit stands, before this plan gives any turns. */
+/** The status of the rolling change of one template or unit, before this plan gives turns. */
 export interface Review {
   readonly record: ChangeContent;
-  /** Nothing is left to do on the machines that have an agent, and a copy has proven the change. */
+  /** Whether all copies on machines with an agent are updated, and at least one is available. */
   readonly isComplete: boolean;
-  /** No copy has been up for `CanarySec=` yet. */
+  /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
   readonly awaitsCanary: boolean;
-  /** The copies that this plan adds to those that go back. */
+  /** The copies that this plan newly marks for a rollback. */
   readonly rollbacks: readonly Member[];
 }
 
-/** Each is a few bytes, and the oldest are of runs that no state names any more. */
+/** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
 const maxForgiven = 64;
 
-/** @param stored - null: the change begins */
+/** Evaluates one rolling change. `stored` is null if the change is only beginning. */
 export function reviewChange(plan: PlanState, name: string, stored: Change | null): Review {
   const { model } = plan;
   const all = membersOf(model, name);
@@ -56,7 +56,7 @@ export function reviewChange(plan: PlanState, name: string, stored: Change | nul
   const standing = afterLifting(plan, all, stored);
   const trials = (stored?.trials ?? []).filter((id) => isOnTrial(plan, members, id));
   const before = { good, requests, trials, ...standing };
-  // A lifted failure still counts in the snapshot. The next plan judges the copies anew.
+  // The snapshot still has a failure that is cleared here, so leave new faults to the next plan.
   const isLifting = standing.failures.length < (stored?.failures.length ?? 0);
   const { failures, rollbacks } = isLifting
     ? { failures: standing.failures, rollbacks: [] }
@@ -70,9 +70,8 @@ export function reviewChange(plan: PlanState, name: string, stored: Change | nul
 }
 
 /**
- * A failure can keep the record for months, while other instances go on to other files. Their
- * requests are removed when they are complete, and their files become the good ones. So does a file
- * that was forced on an instance, and works.
+ * Removes completed requests from a record that a failure keeps alive, possibly for months. Their
+ * files become the last good ones, as does a working file that was forced on an instance.
  */
 function withoutCompleted(plan: PlanState, members: Members, record: ChangeContent): ChangeContent {
   const { model } = plan;
@@ -99,7 +98,7 @@ function withoutCompleted(plan: PlanState, members: Members, record: ChangeConte
   return { ...record, requests, good };
 }
 
-/** A unit keeps the id of its last rolling change for ever, so the record says which ids count. */
+/** Lists the active requests. A unit's `rolling.id` cannot tell, because it is never cleared. */
 function requestsOf(model: Model, { units }: Members, stored: Change | null): RollingRequest[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
   const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
@@ -107,7 +106,7 @@ function requestsOf(model: Model, { units }: Members, stored: Change | null): Ro
   for (const { name, hash, rolling } of units) {
     if (rolling === undefined || !model.pending.has(name)) continue;
     if (known.some(({ id }) => id === rolling.id)) continue;
-    // A restart with a file that is still on trial continues that trial.
+    // Restarting with a file that is not known to be good yet counts as a change of the file.
     const isSame =
       model.specs.get(name)?.hash === hash && (stored?.good.get(name) ?? hash) === hash;
     added.set(rolling.id, added.get(rolling.id) !== false && isSame);
@@ -119,8 +118,8 @@ function requestsOf(model: Model, { units }: Members, stored: Change | null): Ro
 }
 
 /**
- * The old file of each instance that waits is good if some instance has been up with it. If no copy
- * with that file has a state, they are taken to have been up, as for `Assignment.wasUp`.
+ * Finds the file to roll each waiting instance back to: its old one, if some instance has been up
+ * with it. A file of which no copy has a state is assumed to be good, as for `Assignment.wasUp`.
  */
 function goodFiles(model: Model, { units, waiting, updated }: Members): Map<string, string> {
   const copies = [...waiting, ...updated].map(({ copy }) => copy);
@@ -140,7 +139,7 @@ function goodFiles(model: Model, { units, waiting, updated }: Members): Map<stri
   );
 }
 
-/** A kept unit may have left the file of the backup long ago, so that file is no way back. */
+/** Drops rollback targets of kept units, whose file from the backup may be long outdated. */
 function withoutOutdated({ snapshot, kept }: Model, good: Change['good']): Change['good'] {
   if (kept.size === 0) return good;
   const rest = [...good].filter(([name, hash]) =>
@@ -181,7 +180,10 @@ function hasCause({ snapshot }: Model, { id }: ChangeFailure): boolean {
   );
 }
 
-/** A machine that was cut off stays present until its lease ends, so its trial lasts that much longer. */
+/**
+ * Whether a loss of this machine would still be blamed on the change. A machine that is cut off
+ * stays present until its lease expires, so that time is added.
+ */
 function isOnTrial({ model, upTimer, options }: PlanState, members: Members, id: string): boolean {
   const copy = members.updated.find((each) => each.copy.machine === id)?.copy;
   if (copy === undefined) return false;
@@ -190,7 +192,10 @@ function isOnTrial({ model, upTimer, options }: PlanState, members: Members, id:
   return !upTimer.hasLasted(model.snapshot, copy, ms);
 }
 
-/** @param since - the create revision of the record. Older assignments are of a completed change. */
+/**
+ * Adds new failures and rollbacks.
+ * @param since - the create revision of the record; older assignments are of a completed change
+ */
 function withFaults(
   plan: PlanState,
   members: Members,
@@ -203,7 +208,7 @@ function withFaults(
     const request = record.requests.find(({ id }) => id === rolling?.id);
     if (request === undefined || failureAmong(failures, { hash, rolling: request }) !== null)
       return;
-    // The way back to what has worked is not barred, even if that fails too.
+    // Never record a failure for the last good file, so that a rollback to it stays possible.
     if (request.isRestart !== true && record.good.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };
@@ -236,7 +241,7 @@ function vanishingOf(
   return { code: 'vanished', reason, invocationId: null };
 }
 
-/** Without a check, a unit that gets its new file by a move is tried on further machines first. */
+/** Returns the copy's fault. Without a health check, a rolling move tries other machines first. */
 function judge(model: Model, { unit, copy }: Member): Fault | null {
   const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
     return asker.type === 'rolling' && units.includes(unit.name);
@@ -281,7 +286,7 @@ function proofOf(
   };
 }
 
-/** Whether an old copy is still there, beside the new one or before it. */
+/** Whether an old copy of the unit still has to stop. */
 function isBetweenMachines({ snapshot, hosts }: Model, unit: Unit): boolean {
   const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   if (copies.length === 0) return (snapshot.states.get(unit.name)?.size ?? 0) > 0;

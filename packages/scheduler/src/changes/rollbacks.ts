@@ -15,19 +15,19 @@ export function mayRollBack(
 ): boolean {
   const { unit, copy } = member;
   if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
-  // A move that fails gives the clients back to the old copy.
+  // A moving unit needs no rollback, because a failed move returns to the old copy.
   const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
     return units.includes(unit.name);
   });
   if (isMoving || !hasWayBack(model, member) || !mayBeStopped(model, member, group)) return false;
-  // If the old file is no better, the cause is elsewhere.
+  // If the copies with the old file are all unhealthy too, a rollback would not help.
   const old = group.waiting.filter((each) => model.hosts.has(each.copy.machine));
   return old.length === 0 || !old.every((each) => isUnhealthy(model, each));
 }
 
 /**
- * A copy that has clients goes back only within `MaxUnavailable=`, and the last one of several only
- * when another is up again. If the cause is elsewhere, no restarted copy would get requests.
+ * A copy with clients is rolled back only within `MaxUnavailable=`, and never as the last one that
+ * is up. If the cause lies elsewhere, no restarted copy would get requests.
  */
 function mayBeStopped(
   model: Model,
@@ -60,7 +60,7 @@ function isUnhealthy(model: Model, { copy: { unit, machine } }: Member): boolean
   return conditionOn(model, unit, machine) === 'unhealthy' && hasFailedOn(model, unit, machine);
 }
 
-/** Returns the copies that were restarted together with this one, and that go back with it. */
+/** Returns the copies that were restarted together with this one, and are rolled back with it. */
 export function companionsOf(model: Model, { unit, copy }: Member): Member[] {
   const { snapshot, hosts } = model;
   const host = hosts.get(copy.machine);
@@ -77,7 +77,7 @@ export function companionsOf(model: Model, { unit, copy }: Member): Member[] {
   });
 }
 
-/** Returns the failures with this copy among those that go back. */
+/** Returns the failures with this copy added to `rolledBack`. */
 export function withRollback(
   failures: readonly ChangeFailure[],
   { unit, copy: { machine } }: Member,

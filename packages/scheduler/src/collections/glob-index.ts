@@ -1,13 +1,10 @@
 import type { Glob } from '@muster/core';
 
-/**
- * Finds the items whose glob matches a name. Only globs whose literal prefix fits the name are
- * tried.
- */
+/** Finds the items whose glob matches a name, trying only globs whose literal prefix fits. */
 export class GlobIndex<T extends { readonly glob: Glob }> {
-  /** Literal prefix of a glob → items with such a glob. */
+  /** The items, grouped by the literal prefix of their glob. */
   readonly #byStart = new Map<string, Set<T>>();
-  /** Length of a prefix → how many different prefixes have that length. */
+  /** For each prefix length, the number of different prefixes with that length. */
   readonly #lengths = new Map<number, number>();
 
   add(item: T): void {
@@ -42,7 +39,7 @@ export class GlobIndex<T extends { readonly glob: Glob }> {
   }
 }
 
-/** The part of a pattern before its first wildcard. Every name that matches begins with it. */
+/** Returns the part of a pattern before its first wildcard. */
 export function startOf({ pattern }: Glob): string {
   const wildcard = pattern.search(/[*?[\\]/);
   return wildcard === -1 ? pattern : pattern.slice(0, wildcard);

@@ -1,7 +1,4 @@
-/**
- * An index of names by their prefix. A name that no longer exists may stay in it until the next
- * sort.
- */
+/** Finds names by prefix. A name that no longer exists may stay until the next sort. */
 export class NameList {
   readonly #exists: (name: string) => boolean;
   readonly #maxUnsorted: number;

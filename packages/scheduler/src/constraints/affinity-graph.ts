@@ -15,23 +15,23 @@ interface Pattern {
 }
 
 /**
- * Which units have to be on the same machine. A unit follows each unit that its `MachineOf=` names.
- * A pattern stands for all other units that match it and are not `inactive`.
+ * The graph of `MachineOf=` dependencies. A unit "follows" each unit that its `MachineOf=` names,
+ * its peers. A pattern stands for all other units that match it and are not `inactive`.
  */
 export class AffinityGraph {
   readonly #specs: ReadonlyMap<string, UnitSpec>;
   readonly #wanted = new Set<string>();
   readonly #patterns = new Map<string, Pattern>();
   readonly #index = new GlobIndex<Pattern>();
-  /** Patterns that have not been matched with any unit yet. */
+  /** New patterns that have not been compared with the existing units yet. */
   #fresh = new GlobIndex<Pattern>();
   #hasFresh = false;
   /** Units whose entry in `#peers` may be out of date. */
   readonly #stale = new Set<string>();
-  /** unit → units that it follows, sorted. Units that follow none are missing. */
+  /** The sorted peers of each unit that has any. */
   readonly #peers = new Map<string, readonly string[]>();
   readonly #followers = new SetsByKey();
-  /** The matches of patterns that only another version of a unit's file has. */
+  /** Caches the matches of patterns that occur only in an older or newer version of a unit file. */
   readonly #otherMatches = new Map<string, readonly string[]>();
   #cycles: Cycles | null = new Map();
 
@@ -39,12 +39,12 @@ export class AffinityGraph {
     this.#specs = specs;
   }
 
-  /** The units that this one follows. */
+  /** Returns the units that this unit has to share a machine with. */
   of(name: string): readonly string[] {
     return this.#peers.get(name) ?? [];
   }
 
-  /** Like `of`, but also for a file that the unit does not have yet, or not any more. */
+  /** Like `of`, but also works for an older or newer version of the unit's file. */
   peersOf({ name, requirements: { machineOf } }: UnitSpec): readonly string[] {
     if (machineOf === this.#specs.get(name)?.requirements.machineOf) return this.of(name);
     const found = new Set(machineOf.flatMap((word) => this.#matchesOf(word)));
@@ -62,23 +62,20 @@ export class AffinityGraph {
     return matches;
   }
 
-  /** unit → its followers. Names that do not exist as units are included. */
+  /** Maps each unit, even a nonexistent one, to the units whose `MachineOf=` names it. */
   get followers(): ReadonlyMap<string, ReadonlySet<string>> {
     return this.#followers.sets;
   }
 
-  /**
-   * unit → its cycle: the unit itself and all units that follow it and that it follows, directly or
-   * through others.
-   */
+  /** Maps each unit in a `MachineOf=` cycle to all members of that cycle, including itself. */
   cycles(): Cycles {
     this.#cycles ??= this.#findCycles();
     return this.#cycles;
   }
 
   /**
-   * Returns a pattern of the unit that matches no unit, so that it has to wait; null: there is
-   * none. A pattern that matches the unit itself needs no other match.
+   * Returns a `MachineOf=` pattern that matches no unit, so that this unit has to wait, or null. A
+   * pattern that matches the unit itself needs no other match.
    */
   unmatched({ name, requirements }: UnitSpec): string | null {
     const found = requirements.machineOf.find((word) => {
@@ -107,7 +104,7 @@ export class AffinityGraph {
     this.#stale.add(name);
   }
 
-  /** Has to be called when a unit becomes `inactive`, or is not `inactive` any more. */
+  /** Has to be called when a unit's desired state changes to or from `inactive`. */
   setWanted(name: string, isWanted: boolean): void {
     if (isWanted === this.#wanted.has(name) || parseUnitName(name).isTemplate) return;
     this.#otherMatches.clear();
@@ -120,7 +117,7 @@ export class AffinityGraph {
     }
   }
 
-  /** Applies all changes since the last call. @returns units that follow other units than before */
+  /** Applies all changes since the last call, and returns the units whose peers have changed. */
   refresh(): string[] {
     this.#matchFresh();
     const changed = [...this.#stale].filter((name) => this.#resolve(name));
@@ -128,7 +125,7 @@ export class AffinityGraph {
     return changed;
   }
 
-  /** null: the word is the name of a unit. */
+  /** Returns null if the word is a plain unit name rather than a pattern. */
   #patternOf(word: string): Pattern | null {
     const known = this.#patterns.get(word);
     if (known !== undefined) return known;
@@ -172,8 +169,7 @@ export class AffinityGraph {
     for (const peer of now) this.#followers.set(peer, name, true);
     if (now.length === 0) this.#peers.delete(name);
     else this.#peers.set(name, now);
-    // Only a unit with followers can be in a cycle. After a change of any other, the known cycles
-    // hold.
+    // Only a unit with followers can be in a cycle, so other changes keep the cache valid.
     if (this.#followers.sets.has(name) || this.#cycles?.has(name) === true) this.#cycles = null;
     return true;
   }

@@ -4,19 +4,16 @@ import { lacksResources } from '../hosts/host-resources.ts';
 
 type Reasons = readonly { readonly machine: string; readonly reason: string }[];
 
-/** What is known about units with the same `resourceKey`. */
+/** The cached results for all units with the same `resourceKey`. */
 interface Kind {
   /**
-   * By the rank of the host: its value in `#freed` when it was found to lack resources; 0: it was
-   * not. The answer holds as long as the two values are equal.
+   * Indexed by host rank: the value of `#freed` when the host was found to be full, or else 0. The
+   * host counts as full while the two values are equal.
    */
   readonly refusedAt: Uint32Array;
-  /** The value of `#timesFreed` when all suitable hosts lacked resources; -1: not known. */
+  /** The value of `#timesFreed` when all suitable hosts were full. -1 if that was never so. */
   fullAt: number;
-  /**
-   * Why the first `max` hosts do not take such a unit. Valid as long as `#timesChanged` equals
-   * `at`.
-   */
+  /** Why the first `max` hosts refuse such a unit. Valid while `#timesChanged` equals `at`. */
   cachedReasons: { readonly max: number; readonly at: number; readonly reasons: Reasons } | null;
 }
 
@@ -24,22 +21,19 @@ interface Kind {
 const maxKinds = 1024;
 
 /**
- * Remembers which hosts lack resources for a unit. Units with the same `resourceKey` share the
- * answers, and a host is checked again only after resources were freed there. In a full cluster,
- * most units that wait have the same needs.
+ * Caches which hosts lack resources for a unit, because in a full cluster most pending units have
+ * the same needs. Units with the same `resourceKey` share the results, and a host is checked again
+ * only after resources were freed there.
  */
 export class CapacityIndex {
-  /**
-   * By the rank of the host: how often resources were freed there, plus one, because 0 has another
-   * meaning in `refusedAt`.
-   */
+  /** Each host's `timesFreed` by rank, plus one, because 0 means "not full" in `refusedAt`. */
   #freed = new Uint32Array(0);
   /** How often an entry of `#freed` has changed. */
   #timesFreed = 0;
   #timesChanged = 0;
   readonly #kinds = new Map<string, Kind>();
 
-  /** Has to be called when one of the hosts that take new units, or its capacity, has changed. */
+  /** Has to be called when a schedulable host, or its capacity, has changed. */
   setSchedulable(schedulable: readonly Host[]): void {
     this.#freed = Uint32Array.from(
       schedulable,
@@ -48,7 +42,7 @@ export class CapacityIndex {
     this.#kinds.clear();
   }
 
-  /** Has to be called when units use other resources of a host than before. */
+  /** Has to be called when the resource usage of a host has changed. */
   changed({ rank, hostResources }: Host): void {
     const freed = hostResources.timesFreed + 1;
     this.#timesChanged += 1;
@@ -58,8 +52,8 @@ export class CapacityIndex {
   }
 
   /**
-   * Returns which hosts lack resources for the unit; null: it needs none, or it has `Replaces=`, so
-   * that other units may leave for it.
+   * Returns the cache of hosts that are too full for the unit. Null if it needs no resources, or
+   * has `Replaces=`, so that other units may be evicted for it.
    */
   fullHostsFor({ resourceKey, requirements: { resources }, replaces }: UnitSpec): FullHosts | null {
     if (resourceKey === null || resources === null || replaces.length > 0) return null;
@@ -101,7 +95,7 @@ export class CapacityIndex {
   }
 }
 
-/** Which hosts lack resources for a unit that uses none there yet. */
+/** The hosts that lack resources for a unit which has no allocation on them yet. */
 export interface FullHosts {
   /** Whether all hosts that suit the unit are known to lack resources. */
   readonly isEverywhere: boolean;
@@ -111,9 +105,6 @@ export interface FullHosts {
   readonly find: (host: Host) => boolean;
   /** Records that all hosts that suit the unit lacked resources when this object was created. */
   readonly setEverywhere: () => void;
-  /**
-   * Why the first `max` hosts do not take such a unit. @param compute - computes it if it is not
-   * cached
-   */
+  /** Returns why the first `max` hosts refuse such a unit. Calls `compute` on a cache miss. */
   readonly reasons: (max: number, compute: () => Reasons) => Reasons;
 }

@@ -8,16 +8,13 @@ type Counts = Map<Host, number>;
 /** A pattern with wildcards in `Conflicts=`. */
 interface Use {
   readonly glob: Glob;
-  /** host → number of its units that have the pattern. */
+  /** For each host, the number of its units that have the pattern in `Conflicts=`. */
   readonly owners: Counts;
-  /** host → number of its units that match the pattern. */
+  /** For each host, the number of its units that match the pattern. */
   readonly matched: Counts;
 }
 
-/**
- * How many patterns the index can hold before those that no placed unit has are removed. The limit
- * grows with the number of patterns that are in use.
- */
+/** Unused patterns are purged when the index reaches this size. The limit grows as needed. */
 const initialMaxUses = 1024;
 
 /** Finds the hosts on which a unit would have a conflict. Either side may have the `Conflicts=`. */
@@ -27,7 +24,7 @@ export class ConflictIndex {
   readonly #uses = new Map<string, Use>();
   readonly #index = new GlobIndex<Use>();
   #maxUses = initialMaxUses;
-  /** name → hosts with units that have exactly this name in `Conflicts=`. */
+  /** For each unit name, the hosts of the units that have exactly this name in `Conflicts=`. */
   readonly #ownersByName = new Map<string, Counts>();
 
   /**
@@ -43,9 +40,8 @@ export class ConflictIndex {
   }
 
   /**
-   * Returns a function that says whether a host has a unit that conflicts with this one. null: no
-   * host has one. 'everywhere': every host has one.
-   * @param hostCount - the number of hosts
+   * Returns a predicate for the hosts that have a unit which conflicts with this one. Returns null
+   * instead if no host has one, and 'everywhere' if all `hostCount` hosts do.
    */
   against(unit: UnitSpec, hostCount: number): ((host: Host) => boolean) | 'everywhere' | null {
     const hostSets = this.#conflictingHosts(unit);

@@ -6,7 +6,7 @@ import { blockedBy } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /**
- * Describes a conflict with a unit that belongs on the machine; null: there is none.
+ * Describes a conflict with a unit that is placed on the machine. Null if there is none.
  * @param counts - whether to consider another unit
  */
 export function conflictOn(
@@ -45,10 +45,7 @@ export function conflictOn(
   return null;
 }
 
-/**
- * Returns the alphabetically first name that passes. Users see the same reason each time, whatever
- * the order of the records.
- */
+/** Returns the alphabetically first name that passes, so that messages are deterministic. */
 export function firstByName(
   names: Iterable<string>,
   passes: (name: string) => boolean,
@@ -60,10 +57,7 @@ export function firstByName(
   return first;
 }
 
-/**
- * Describes a conflict with a unit that does not belong on the machine but may still run there;
- * null: there is none.
- */
+/** Describes a conflict with a unit that is terminating on the machine. Null if there is none. */
 function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
   const conflictingGlob = (by: UnitSpec | undefined): Glob | undefined =>
     by?.conflicts.find((glob) => glob.matches(unit.name));
@@ -83,10 +77,7 @@ function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
   return null;
 }
 
-/**
- * Units that match and may still run on the machine, but do not belong there. In no particular
- * order.
- */
+/** Lists the units that match the glob and are terminating on the machine, in no fixed order. */
 export function terminatingMatches(host: Host, glob: Glob): string[] {
   const names = glob.literal === null ? host.terminating.keys() : [glob.literal];
   return [...names].filter(
@@ -100,7 +91,7 @@ export const conflicts: Constraint = {
     // Fast path: most machines run no unit with `Conflicts=`.
     const isFree = host.withConflicts.size === 0 && host.terminatingWithConflicts.size === 0;
     if (isFree && unit.conflicts.length === 0) return null;
-    // To find out which unit conflicts, all units of the machine have to be compared.
+    // Ask the index first, because naming the conflicting unit scans all units of the machine.
     const isAnyThere = index.conflicts.hasAny(unit, host);
     return (isAnyThere ? conflictOn(unit, host) : null) ?? conflictEndingOn(unit, host);
   },

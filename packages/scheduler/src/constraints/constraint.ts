@@ -3,10 +3,10 @@ import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { ConstraintContext } from './context.ts';
 
-/** One reason for which a unit cannot be on a machine. `filter.ts` lists all of them. */
+/** A rule that can keep a unit off a machine. `filter.ts` lists all of them. */
 export interface Constraint {
   /**
-   * Why the machine cannot take the unit now; null: it can.
+   * Returns why the machine cannot take the unit now, or null if it can.
    * @param together - names of units that are placed on the machine in the same step
    */
   readonly reject: (
@@ -15,9 +15,7 @@ export interface Constraint {
     context: ConstraintContext,
     together: ReadonlySet<string>,
   ) => Refusal | null;
-  /**
-   * Why a unit on the machine has to leave; null: it may stay. Absent: the constraint never evicts.
-   */
+  /** Returns why a placed unit has to leave, or null. Absent if the constraint never evicts. */
   readonly evict?: (unit: UnitSpec, host: Host, context: ConstraintContext) => string | null;
 }
 
@@ -25,12 +23,12 @@ export function refusalFor(reason: string | null): Refusal | null {
   return reason === null ? null : { reason };
 }
 
-/** @param what - the rest of a phrase that begins with the unit's name */
+/** Builds a refusal that blames another unit. `what` continues a sentence after that name. */
 export function blockedBy(unit: string, what: string): Refusal {
   return { reason: `${unit} ${what}`, blockedBy: unit };
 }
 
-/** What a machine constraint may read: nothing that changes when units come and go. */
+/** The fields that a machine constraint may read. None depends on the units of the machine. */
 type Machine = Pick<
   Host,
   | 'id'
@@ -45,20 +43,14 @@ type Machine = Pick<
   | 'architecture'
 >;
 
-/**
- * A constraint that depends on the machine alone. It also evicts: a unit leaves a machine that no
- * longer suits it.
- */
+/** A constraint that depends only on the machine's properties. It also evicts placed units. */
 export interface MachineConstraint {
-  /** The requirements that `mismatch` reads. Units that agree in them share one cached answer. */
+  /** The requirements that `mismatch` reads. Units with equal values share a cached result. */
   readonly reads: readonly (keyof Requirements)[];
   readonly mismatch: (requirements: Requirements, machine: Machine) => string | null;
 }
 
-/**
- * Declares a machine constraint. The types ensure that `reads` lists every requirement that
- * `mismatch` reads.
- */
+/** Declares a machine constraint. The types ensure that `reads` lists all that `mismatch` reads. */
 export function machineConstraint<K extends keyof Requirements>(
   reads: readonly K[],
   mismatch: (requirements: Pick<Requirements, K>, machine: Machine) => string | null,

@@ -2,9 +2,8 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { Constraint } from './constraint.ts';
 
 /**
- * `musterctl cordon` and `musterctl drain`: the machine takes no new units. A unit that has its
- * place there may stay, and may be started again. The same holds for a machine that has lost its
- * address.
+ * A machine that is cordoned, drained or has lost its address takes no new units. A unit that is
+ * already assigned there may stay, and may be started again.
  */
 export const cordon: Constraint = {
   reject: ({ name }, { id, maintenance, lostAddress }, { snapshot }) => {
@@ -31,20 +30,20 @@ function hasPlace({ assignments }: ClusterSnapshot, name: string, machine: strin
   return stored !== undefined && stored.isLeaving !== true && stored.role !== 'successor';
 }
 
-/** An heir has the place of the unit whose data it takes over. */
+/** Whether the unit was renamed, and inherits its data on this machine from the old name. */
 function isInherited({ homes }: ClusterSnapshot, name: string, machine: string): boolean {
   const home = homes.get(name);
   return home?.inheritedFrom !== undefined && home.machine === machine;
 }
 
-/** A user has moved the unit away, but it did not run where it came to. */
+/** Whether the unit returns to this machine, because it failed where a user had moved it. */
 function isGoingBack({ moves }: ClusterSnapshot, name: string, machine: string): boolean {
   return (moves?.moves ?? []).some(({ units, to, asker, failedOn }) => {
     return asker.type === 'user' && failedOn.length > 0 && to === machine && units.includes(name);
   });
 }
 
-/** A unit that was taken off the machine to try others may come back. */
+/** Whether the unit was just evicted from this machine for a failure. It may then come back. */
 function hasJustFailed(
   { assignments, placements }: ClusterSnapshot,
   name: string,

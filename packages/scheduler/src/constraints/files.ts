@@ -6,7 +6,7 @@ export const architecture = machineConstraint(['files'], ({ files }, machine) =>
   architectureMismatch(files, machine.architecture),
 );
 
-/** An older musterd cannot read the assignment of a unit with files, and would never run it. */
+/** Rejects a musterd that is too old for `Files=`: it could not parse the assignment. */
 export const fileSupport = machineConstraint(['files'], ({ files }, machine) =>
   unknownFileSupport(files, machine),
 );

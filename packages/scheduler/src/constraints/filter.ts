@@ -14,9 +14,9 @@ import { resources } from './resources.ts';
 import { sticky } from './sticky.ts';
 
 /**
- * Users see the reason of the first constraint that rejects or evicts, so the order matters.
- * `HostIndex` caches the reasons of `machine` and `resources`. Constraints that it does not know have
- * to come later, unless their units bypass the cache, as those of the first two do.
+ * The order matters, because users see the reason of the first constraint that rejects or evicts.
+ * `HostIndex` caches the reasons of `machine` and `resources`, so other constraints have to come
+ * later, unless their units bypass the cache, as those of the first two do.
  */
 const constraints: readonly Constraint[] = [
   sticky,
@@ -33,7 +33,7 @@ const constraints: readonly Constraint[] = [
 const none: ReadonlySet<string> = new Set();
 
 /**
- * Why a machine cannot take the unit now; null: it can. Preemption is not considered.
+ * Returns why a machine cannot take the unit now, or null if it can. Ignores preemption.
  * @param together - names of units that are placed on the machine in the same step
  */
 export function rejectionReason(
@@ -49,7 +49,7 @@ export function rejectionReason(
   return null;
 }
 
-/** Why a unit has to leave its machine; null: it may stay. */
+/** Returns why a unit has to leave its machine, or null if it may stay. */
 export function evictionReason(
   context: ConstraintContext,
   unit: UnitSpec,

@@ -6,7 +6,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalFor } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
-/** A unit with the prefix of a project with limits runs only confined, and on the project's machines. */
+/** A unit of a project with limits runs only in its sandbox, and on the project's machines. */
 export const limits: Constraint = {
   reject: (unit, host, { snapshot }) =>
     refusalFor(breach(unit, host, snapshot) ?? doubt(unit, host, snapshot)),
@@ -17,14 +17,14 @@ function breach(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string |
   const all = limitsIn(snapshot);
   const project = all.size === 0 ? null : ownerOf(unit.name, all.keys());
   if (project === null) return null;
-  // An older API knows no limits, and stores any text under any name.
+  // An older API server knows no limits, and may have stored the unit without a sandbox.
   if (unit.confinedIn !== project)
     return `its name belongs to the confined project ${project}, but it has no sandbox: destroy it, and apply it with ${project}`;
   const own = all.get(project);
   return own == null ? null : machinesMismatch(own, host.metadata);
 }
 
-/** These reasons stop no running unit, because its sandbox is in its text. */
+/** These reasons only prevent placement. A running unit is safe: its file contains the sandbox. */
 function doubt({ confinedIn }: UnitSpec, { id }: Host, snapshot: ClusterSnapshot): string | null {
   if (confinedIn === undefined) return null;
   if (limitsIn(snapshot).get(confinedIn) === null)

@@ -1,6 +1,6 @@
 import { machineConstraint } from './constraint.ts';
 
-/** `MachineID=`: a machine-id or its first 8 digits. */
+/** `MachineID=` has to be the machine's id, or its first 8 digits. */
 export const machineId = machineConstraint(['machineId'], (requirements, { id }) => {
   const wanted = requirements.machineId;
   if (wanted === null || wanted === id || wanted === id.slice(0, 8)) return null;

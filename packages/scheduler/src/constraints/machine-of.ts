@@ -18,7 +18,7 @@ function missingPeerReason(
     const isPlaced = host.placed.has(peer);
     if (together.has(peer) || (isPlaced && !host.incoming.has(peer))) continue;
     const reason = `${affinityPhrase(unit, peer)} is not on it${isPlaced ? ' yet' : ''}`;
-    // A peer that only matches a pattern is not needed any more once it is destroyed.
+    // A peer that only matches a pattern is a blocker: destroying it would let the unit be placed.
     return unit.requirements.machineOf.includes(peer) ? { reason } : { reason, blockedBy: peer };
   }
   const unmatched = affinity.unmatched(unit);
@@ -27,7 +27,7 @@ function missingPeerReason(
     : { reason: `MachineOf=${unmatched} matches no unit that is to run` };
 }
 
-/** Why the unit has to leave: a unit that it follows is on another machine. null: it may stay. */
+/** Returns an eviction reason if a `MachineOf=` peer of the unit is on another machine. */
 function separatedPeerReason(
   unit: UnitSpec,
   host: Host,
@@ -64,7 +64,7 @@ function movesToPeer(
   return !hasAnother && (other === undefined || isOlder(other, unit));
 }
 
-/** Whether a unit belongs on other machines but not on this one. Absent machines count. */
+/** Whether a unit is assigned to other machines, present or absent, but not to this one. */
 function isElsewhere(
   { index, hosts, snapshot }: ConstraintContext,
   name: string,
@@ -78,7 +78,7 @@ function isElsewhere(
   );
 }
 
-/** For people: names a peer and the word of `MachineOf=` that matches it. */
+/** Names a peer for messages, together with the `MachineOf=` pattern that matches it. */
 function affinityPhrase({ requirements }: UnitSpec, peer: string): string {
   const { machineOf } = requirements;
   if (machineOf.includes(peer)) return `MachineOf=${peer}`;

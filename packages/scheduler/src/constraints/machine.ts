@@ -11,7 +11,7 @@ import { checks, once, routing } from './older-musterd.ts';
 import { quadlet } from './quadlet.ts';
 import { retiring } from './retiring.ts';
 
-/** Users see the reason of the first constraint that does not match, so the order matters. */
+/** The order matters, because users see the reason of the first mismatch. */
 const machineConstraints: readonly MachineConstraint[] = [
   retiring,
   machineId,
@@ -25,10 +25,10 @@ const machineConstraints: readonly MachineConstraint[] = [
   fileSupport,
 ];
 
-/** A running unit is not stopped for a missing or old generator or HAProxy, nor for an older musterd. */
+/** These never evict: a missing or old podman, HAProxy or musterd stops no running unit. */
 const tolerated: readonly MachineConstraint[] = [quadlet, routing, haproxy, checks, fileSupport];
 
-/** Why the machine does not suit the unit, whatever else runs there; null: it suits. */
+/** Returns why the machine does not suit the unit regardless of other units, or else null. */
 export function machineMismatch({ requirements }: UnitSpec, host: Host): string | null {
   for (const { mismatch } of machineConstraints) {
     const reason = mismatch(requirements, host);
@@ -37,10 +37,7 @@ export function machineMismatch({ requirements }: UnitSpec, host: Host): string 
   return null;
 }
 
-/**
- * All requirements that `machineMismatch` reads, as one string. Units with the same key get the
- * same answer.
- */
+/** Serializes the requirements that `machineMismatch` reads, as a key for caching its result. */
 export function machineKeyOf(requirements: Requirements): string {
   const read = machineConstraints.flatMap(({ reads }) => reads.map((name) => requirements[name]));
   return JSON.stringify(read, (_, value: unknown) => (value instanceof Map ? [...value] : value));

@@ -9,9 +9,9 @@ import { presentState } from '../hosts/unit-status.ts';
 import { hasPort, portPhrase, findPortConflict } from '../hosts/host-resources.ts';
 
 /**
- * Why a unit has to leave because another unit there has its port; null: it may stay. The unit that
- * is up with the port stays. If both are up, or both are down, the older one stays. A port that the
- * other unit has only until its next restart evicts no unit.
+ * Returns an eviction reason if another unit on the host uses the same port. The unit that is up
+ * with the port stays. If both are up, or both are down, the older one stays. A port that the other
+ * unit uses only until its next restart causes no eviction.
  */
 export function portConflictOn(
   unit: UnitSpec,
@@ -31,9 +31,7 @@ export function portConflictOn(
   return taken && portPhrase(taken.claim, taken.by, false);
 }
 
-/**
- * Whether a unit is up on a machine with a version of its file that has the port; null: not known.
- */
+/** Whether a unit is up on the host with a file version that uses the port. Null if unknown. */
 export function isUpWith(
   model: ConstraintContext,
   host: Host,

@@ -3,22 +3,21 @@ import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
 /**
- * Which units replace which others by `Replaces=`. A replaced unit leaves the machine. Between
- * units that replace each other, directly or through others, `Replaces=` has no effect. Otherwise
- * they would evict each other forever.
+ * The graph of `Replaces=`: a replaced unit has to leave its machine. `Replaces=` has no effect
+ * within a cycle, because those units would evict each other forever.
  */
 export class ReplacementGraph {
   /** Units with `Replaces=`, sorted by name. */
   readonly replacers: readonly UnitSpec[];
-  /** Cycles: groups of units that replace each other. Sorted. */
+  /** The groups of units that replace each other, sorted. */
   readonly cycles: readonly (readonly string[])[];
-  /** name → units that have exactly this name in `Replaces=`. */
+  /** For each unit name, the units that have exactly this name in `Replaces=`. */
   readonly #byName = new Map<string, UnitSpec[]>();
-  /** pattern → units that have it in `Replaces=`. */
+  /** For each pattern, the units that have it in `Replaces=`. */
   readonly #byGlob = new Map<string, { readonly glob: Glob; readonly users: UnitSpec[] }>();
-  /** unit → its cycle. Units in none are missing. */
+  /** Maps each unit that is in a cycle to that cycle. */
   readonly #cycleOf = new Map<string, readonly string[]>();
-  /** A cache: unit → units that replace it. */
+  /** Caches the results of `replacersOf`. */
   readonly #replacersOf = new Map<string, readonly UnitSpec[]>();
 
   constructor(specs: ReadonlyMap<string, UnitSpec>) {
@@ -33,15 +32,13 @@ export class ReplacementGraph {
     for (const cycle of this.cycles) for (const unit of cycle) this.#cycleOf.set(unit, cycle);
   }
 
-  /** The pattern by which `replacer` replaces the unit; null: it does not. */
+  /** Returns the `Replaces=` pattern by which `replacer` replaces the unit, or null. */
   patternFor(replacer: UnitSpec, unit: string): string | null {
     if (replacer.name === unit || this.#areInCycle(replacer.name, unit)) return null;
     return replacer.replaces.find((glob) => glob.matches(unit))?.pattern ?? null;
   }
 
-  /**
-   * Units that replace this one. They are cached, because each machine that is checked needs them.
-   */
+  /** Returns the units that replace this one. The result is cached: each machine check needs it. */
   replacersOf(unit: string): readonly UnitSpec[] {
     if (this.replacers.length === 0) return [];
     const known = this.#replacersOf.get(unit);
@@ -81,10 +78,7 @@ export class ReplacementGraph {
     return cycle !== undefined && cycle === this.#cycleOf.get(b);
   }
 
-  /**
-   * Patterns are nodes of the graph as well, so that one that many units share is matched only
-   * once.
-   */
+  /** Patterns are graph nodes too, so that a pattern shared by many units is matched only once. */
   #findCycles(): string[][] {
     const patternsOf = new Map(this.replacers.map((r) => [r.name, r.replaces]));
     const globNode = (glob: Glob): string => `/${glob.pattern}`;

@@ -4,9 +4,7 @@ import type { ReplacementGraph } from './replacement-graph.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 
-/**
- * A unit on this machine that replaces the given one, and by which pattern; null: there is none.
- */
+/** Finds a unit on the host whose `Replaces=` matches the given unit, and the pattern. */
 export function replacedOn(
   unit: UnitSpec,
   host: Host,

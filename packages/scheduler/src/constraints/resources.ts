@@ -13,8 +13,7 @@ import { portConflictOn } from './ports.ts';
 const noUnits: ReadonlySet<string> = new Set();
 
 /**
- * Describes what the machine lacks for the unit, or who has a port that it needs; null: nothing is
- * missing.
+ * Describes the resource or port that the machine lacks for the unit. Null if none is missing.
  * @param without - units that will have left before the unit arrives
  */
 export function missingResources(
@@ -31,10 +30,7 @@ export function missingResources(
   return { reason, blockedBy: taken.by };
 }
 
-/**
- * A quick check whether the machine lacks resources for the unit. After `false`, `missingResources`
- * decides.
- */
+/** A quick check for a lack of resources. After false, `missingResources` has to decide. */
 export function isFull({ name, requirements: { resources } }: UnitSpec, host: Host): boolean {
   const { hostResources } = host;
   return (
@@ -45,8 +41,8 @@ export function isFull({ name, requirements: { resources } }: UnitSpec, host: Ho
 }
 
 /**
- * Memory, CPU, tasks, disk and ports. A unit with `Replaces=` is not rejected here: preemption
- * checks the resources without the units that leave for it.
+ * Checks memory, CPU, tasks, disk and ports. A unit with `Replaces=` is not rejected here, because
+ * preemption checks the resources without the units that it evicts.
  */
 export const resources: Constraint = {
   reject: (unit, host) => (unit.replaces.length === 0 ? missingResources(unit, host) : null),

@@ -4,7 +4,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { blockedBy } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
-/** `Sticky=yes`: only the machine with the unit's data takes it, or one that a user moves it to. */
+/** With `Sticky=yes`, a unit may only be where its data are, or where a user moves it. */
 export const sticky: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
     const home = homeOf(snapshot, unit);
@@ -19,7 +19,7 @@ export const sticky: Constraint = {
   },
 };
 
-/** An heir never runs beside a unit whose data it takes over, nor while that could be started. */
+/** A renamed unit must wait until the old unit with the same data is destroyed and has stopped. */
 function predecessorRefusal(
   snapshot: ClusterSnapshot,
   name: string,
@@ -36,8 +36,8 @@ function predecessorRefusal(
 }
 
 /**
- * Returns the machine that has the data of a sticky unit. A unit that has just gained the option has
- * no record yet, and its data are where it is assigned. null: it may go to any machine.
+ * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
+ * unit that has just become sticky has no home record yet, so its assigned machine counts.
  */
 export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSpec): string | null {
   if (!requirements.isSticky) return null;

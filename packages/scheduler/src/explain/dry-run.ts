@@ -11,14 +11,14 @@ import type { Plan } from '../placement/plan.ts';
  * as failed, unless the brake has stopped their failover.
  */
 export interface DryRun {
-  /** As it is after the plan. */
+  /** The model with the plan applied. */
   readonly model: Model;
   readonly plan: Plan;
   /** Absent machines whose failover the brake has stopped. */
   readonly held: ReadonlySet<string>;
-  /** By unit. */
+  /** `plan.unplaced`, indexed by unit name. */
   readonly unplaced: ReadonlyMap<string, Unplaced>;
-  /** By unit. */
+  /** `plan.changes`, indexed by unit name. */
   readonly changes: ReadonlyMap<string, PlacementChange>;
 }
 
@@ -26,8 +26,7 @@ export interface DryRun {
 export const maxDryRunReasons = 32;
 
 /**
- * Pure.
- * @param cache - see `buildModel`
+ * Plans a snapshot without writing anything. Pure.
  * @param relocations - from the previous plan, if there was one
  * @param checkAllFor - units for which all machines are checked if they cannot be placed
  */

@@ -4,9 +4,7 @@ import type { Model } from '../model/model.ts';
 import { answeringState, conditionOn } from '../hosts/unit-status.ts';
 import { failuresOf } from '../placement/failures.ts';
 
-/**
- * What happens to a unit that has failed on its machine, as one sentence; null: it has not failed.
- */
+/** Says in one sentence what happens to a unit that has failed on its machine, or returns null. */
 export function failureNote(
   model: Model,
   { name, requirements }: UnitSpec,

@@ -14,10 +14,7 @@ import { isStarting } from '../reboots/staying-units.ts';
 const unhealthyReason =
   'both copies fail their check, and the old one gets the requests until the new one has passed; --force stops it';
 
-/**
- * Says how the units of a machine leave it when it is drained; sorted by unit. The model is
- * changed.
- */
+/** Explains for each unit of a machine what a drain does with it, sorted. Mutates the model. */
 export function explainDrain(
   model: Model,
   machine: string,
@@ -101,7 +98,7 @@ function explainHost(
   );
 }
 
-/** A global unit is meant to run on a drained machine too. */
+/** Whether the unit still runs after the drain. Global units are meant to, and do not count. */
 function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): boolean {
   if (type === 'moves' || type === 'goes' || type === 'waits') return false;
   if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
@@ -115,7 +112,7 @@ function runsAgain(model: Model, name: string, machine: string): boolean {
   return isLaunched && name.endsWith('.service') && !isOnce && isOver(model, name, machine);
 }
 
-/** See `Explainer.move`. The model is changed. */
+/** Plans a move that a user requests, or returns why it is impossible. Mutates the model. */
 export function explainMove(
   model: Model,
   name: string,
@@ -132,13 +129,13 @@ export function explainMove(
   if (to === undefined) return `machine ${machine} is not present`;
   if (to.rank < 0) return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
   const group = groupOf(model, unit, from);
-  // Data are left behind only for a user who names a sticky unit, not one of its followers.
+  // A sticky unit leaves its data behind only if the user names that unit, not one tied to it.
   const asked = unit.requirements.isSticky
     ? withUserMove(model, { units: group.map((each) => each.name), from: from.id, to: machine })
     : model;
   const departure = depart(asked, group, from, {
     isForced: false,
-    // A user who names the unit may stop it.
+    // A move that a user requests ignores `MaxUnavailable=`.
     budget: { refusal: () => null, spend: () => undefined },
     busy: movingUnits(model),
     isTarget: (id) => id === machine,
@@ -172,7 +169,7 @@ function movingUnits({ snapshot: { rebalance, moves } }: Model): ReadonlySet<str
   return new Set(all.flatMap(({ units }) => units));
 }
 
-/** See `Explainer.turns`. The model is changed. */
+/** Explains what each unit in a rolling change waits for. Mutates the model. */
 export function explainTurns(
   model: Model,
   names: readonly string[],
@@ -196,7 +193,7 @@ export function explainTurns(
   return reasons;
 }
 
-/** Why a unit cannot get its new content on another machine; null: it can. */
+/** Returns why a unit cannot get its new file on another machine, or null if it can. */
 function noOtherPlace(
   model: Model,
   name: string,

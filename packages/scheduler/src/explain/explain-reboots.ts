@@ -2,7 +2,7 @@ import type { Explainer } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 
-/** See `Explainer.reboots`. It decides as a leader does that has just been elected. */
+/** Explains what each reboot waits for, by deciding as a newly elected leader would. */
 export function explainReboots(
   model: Model,
   { at, members }: Parameters<Explainer['reboots']>[1],

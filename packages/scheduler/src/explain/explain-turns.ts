@@ -25,7 +25,7 @@ interface Situation {
 }
 
 /**
- * See `Explainer.waiting`.
+ * Explains why units wait for their turn, and whether they are stuck. See `Explainer.waiting`.
  * @param outcome - returns the dry run of the same snapshot; it is called only if units are down
  */
 export function explainWaiting(
@@ -39,11 +39,11 @@ export function explainWaiting(
   if (waiting.length === 0) return new Map();
   const moving = unitsBetweenMachines(model);
   const turns = new Set<CopyKey>();
-  // Only the leader knows for how long a unit has been up. That time passes by itself.
+  // Only the leader knows how long a unit has been up, so assume that the time has passed.
   const isProven = (name: string, machine: string): boolean => hasArrived(model, name, machine);
   const obstacles = findObstacles({ model, activeMoves: moving, turns, isProven });
   const situation = { model, outcome, moving, turns, budget: new DownBudget(model, new Set()) };
-  // The units of a group share one obstacle, which is judged only once.
+  // The units of a group share one blocker object, so each is explained only once.
   const judged = new Map<Obstacle, Answer>();
   return new Map(
     waiting.map((name) => {
@@ -82,14 +82,14 @@ function judge(situation: Situation, obstacle: Obstacle): Answer {
   return { reason, isStuck: type === 'held' };
 }
 
-/** null: one of the units may still come up, or there are none. */
+/** Reports as stuck if there are units and none will come up by itself. Otherwise returns null. */
 function judgeDown(situation: Situation, units: ReadonlySet<string>): Answer | null {
   const reasons = [...units].sort().map((name) => staysDown(situation, name));
   const [reason = null] = reasons;
   return reason === null || reasons.includes(null) ? null : { reason, isStuck: true };
 }
 
-/** Why the unit will not come up by itself; null: it may. */
+/** Returns why the unit will not come up by itself, or null if it may. */
 function staysDown({ model, outcome, moving, turns }: Situation, name: string): string | null {
   if (moving.has(name) || turns.has(copyKey(name, null))) return null;
   const [holder] = holdersOf(model, name);
@@ -107,7 +107,7 @@ function staysDown({ model, outcome, moving, turns }: Situation, name: string): 
   }
   const reason = unplaced.get(name)?.reason;
   if (reason === undefined || changes.has(name)) return null;
-  // Units that end, move or change may make room for it.
+  // The unit is not stuck while others stop, move or change, because that may make room.
   const isEnding = outcome().model.schedulable.some(({ terminating }) => terminating.size > 0);
   return isEnding || moving.size > 0 || turns.size > 0 ? null : `${name} is down: ${reason}`;
 }
@@ -138,6 +138,6 @@ function judgeMove(situation: Situation, name: string, why: string): Answer {
   const reason = `${why}, but ${departure.reason}`;
   if (departure.type === 'waits')
     return judgeDown(situation, refused) ?? { reason, isStuck: false };
-  // Units that move or change may make room for it.
+  // The move is not stuck while other units move or change, because that may make room.
   return { reason, isStuck: departure.type === 'held' || (moving.size === 0 && turns.size === 0) };
 }

@@ -26,7 +26,7 @@ import { rejectionReason } from '../constraints/filter.ts';
 import { dataPhrase, homeOf } from '../constraints/sticky.ts';
 import { restartWay } from '../turns/only-instance.ts';
 
-/** Pure. @returns null: nothing is stored about such a unit */
+/** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
 export function explainUnit(
   outcome: DryRun,
   snapshot: ClusterSnapshot,
@@ -79,7 +79,7 @@ function explainWanted(
 }
 
 /**
- * Why a unit that should be on a machine is on none that is present, as a code and a phrase.
+ * Returns a code and a phrase for why a wanted unit is on no present machine.
  * @param places - see `storedPlaces`
  */
 export function pendingReason(
@@ -101,7 +101,7 @@ export function pendingReason(
   const { reason: why, namesAbsence = false } = unplaced.get(name) ?? {};
   if (why !== undefined) {
     const reason = gone === '' || namesAbsence ? why : `${gone}; ${why}`;
-    // Until it has ended on its old machine, no other may take it.
+    // A unit that is still stopping on its old machine is not refused, only being placed.
     const isLeaving = places.some(({ verdict }) => verdict === 'leaves');
     return { code: isLeaving ? 'placing' : 'refused', reason };
   }
@@ -119,14 +119,14 @@ function placingReason(gone: string, taker: string | undefined): string {
   return `${gone}; it goes to ${taker} when the leader has seen that for long enough`;
 }
 
-/** Machines that have an assignment of the unit, or are about to get one. */
+/** Returns a verdict for each machine that has, or is about to get, an assignment of the unit. */
 export function storedPlaces(
   { model, plan, changes, unplaced }: DryRun,
   snapshot: ClusterSnapshot,
   name: string,
 ): MachineVerdict[] {
   const change = changes.get(name) ?? null;
-  // The home of an heir prepares for it, but may still refuse it.
+  // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
   const isHeir = predecessorsOf(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
   const current = new Map(copies.filter(([, { role }]) => !isHeir || role !== 'successor'));
@@ -166,7 +166,7 @@ function isThere({ absent }: DryRun['model'], machine: string): boolean {
   return !absent.has(machine);
 }
 
-/** Why the unit has to end on a machine; null: it does not. */
+/** Returns why the unit has to stop on a machine, or null if it stays. */
 function leavingReason(stored: Assignment, change: PlacementChange | null): string | null {
   if (stored.isLeaving === true) return stored.reason;
   const withdrawn = change?.withdraw.find(({ machine }) => machine === stored.machine);
@@ -175,7 +175,7 @@ function leavingReason(stored: Assignment, change: PlacementChange | null): stri
   return next?.isLeaving === true ? next.reason : null;
 }
 
-/** Whether the other machines could run the unit, and if not, why. */
+/** Returns a verdict for each remaining machine: whether it could run the unit, or why not. */
 function otherPlaces(
   { model, unplaced }: DryRun,
   unit: UnitSpec,

@@ -14,16 +14,14 @@ import { planRebalance } from '../moves/rebalance.ts';
 /** The results for one snapshot. They are dropped together with it. */
 interface CachedResults {
   readonly specs: UnitSpecCache;
-  /** May be dropped earlier if memory is short; null: not needed yet. */
+  /** The dry run, held weakly so that it can be garbage-collected. Null until first needed. */
   outcome: WeakRef<DryRun> | null;
   pending: readonly PendingUnit[] | null;
 }
 
-/**
- * Explains placements. It makes at most one dry run for each snapshot, and only when one is needed.
- */
+/** Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot. */
 export function createExplainer(): Explainer {
-  // Successive snapshots share their maps, so that unit files are parsed only once.
+  // Successive snapshots share their `units` map, so unit files are parsed only once.
   const specs = new WeakMap<ClusterSnapshot['units'], UnitSpecCache>();
   const results = new WeakMap<ClusterSnapshot, CachedResults>();
   const of = (snapshot: ClusterSnapshot): CachedResults => {

@@ -5,7 +5,7 @@ import { maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 
-/** Units that should be on a machine, but are on none that is present. This needs no dry run. */
+/** Lists the wanted units that are on no present machine. This needs no dry run. */
 export function unitsWithoutPlace(snapshot: ClusterSnapshot): Unit[] {
   const found: Unit[] = [];
   for (const unit of snapshot.units.values()) {
@@ -24,10 +24,7 @@ function isHeld({ assignments, machines }: ClusterSnapshot, name: string): boole
   return false;
 }
 
-/**
- * Why each of these units is on no machine, in short. Units that have one after all are left out.
- * Sorted by unit.
- */
+/** Returns a short reason for each of these units that really has no machine, sorted by unit. */
 export function pendingUnits(
   outcome: DryRun,
   snapshot: ClusterSnapshot,

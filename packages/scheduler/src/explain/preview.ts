@@ -19,10 +19,7 @@ import type { UnitSpecCache } from '../model/model.ts';
 /** The units as they would be stored, and those that would be destroyed. */
 export type PreviewRequest = Parameters<Explainer['preview']>[1];
 
-/**
- * The simulation ends after this many plans. A cluster that only waits for units to end needs
- * fewer.
- */
+/** The simulation stops after this many plans. A cluster normally settles in fewer. */
 const maxPlans = 12;
 
 /** A cluster in which everything that was decided has been carried out. */
@@ -32,8 +29,8 @@ interface SettledCluster {
 }
 
 /**
- * What would happen if units were stored like this, and others destroyed. Pure: it simulates the
- * leader and the agents on a copy of the cluster until nothing changes any more.
+ * Predicts what would happen if these units were stored and others destroyed. It simulates the
+ * leader and the agents on a copy of the cluster until nothing changes any more. Pure.
  */
 export function previewUnits(
   snapshot: ClusterSnapshot,
@@ -94,7 +91,7 @@ function withUnits(
   return { ...snapshot, units: wanted, homes, files: new Map([...files, ...snapshot.files]) };
 }
 
-/** @param checkAllFor - see `dryRun` */
+/** Repeats dry runs and applies their changes until the plan is empty. */
 function runUntilSettled(
   snapshot: ClusterSnapshot,
   cache: UnitSpecCache,
@@ -109,10 +106,7 @@ function runUntilSettled(
   return { snapshot: now, outcome };
 }
 
-/**
- * The snapshot after the changes were written, and after all units that have to end somewhere have
- * ended.
- */
+/** Returns the snapshot as it would be after the changes are written and all stops are done. */
 function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]): ClusterSnapshot {
   const assignments = new Map(snapshot.assignments);
   const placements = new Map(snapshot.placements);
@@ -212,7 +206,7 @@ function sideEffects(
   return effects.sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-/** machine → why the unit is there. */
+/** Maps each machine that holds the unit to the reason of its assignment. */
 function placesOf(
   { snapshot: { assignments } }: SettledCluster,
   name: string,

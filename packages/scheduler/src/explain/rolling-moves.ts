@@ -9,8 +9,8 @@ import { orderFor } from '../moves/move-group.ts';
 import { restartWay } from '../turns/only-instance.ts';
 
 /**
- * Carries out the moves by which units get their new file without being down.
- * @param model - of a cluster in which they have got it in place; it is changed
+ * Simulates the moves by which units get their new file without downtime.
+ * @param model - a cluster in which they were updated in place; it is mutated
  * @param before - the cluster with their old files
  * @returns `moved` is the snapshot after the moves, or null if there are none
  */
@@ -51,7 +51,7 @@ export function rollingMoves(
   return { moved: { ...snapshot, states, assignments }, ways };
 }
 
-/** Another instance that has a machine gets its turn first if it is not up, and is up afterwards. */
+/** Whether another instance is assigned. If it is down, it is updated first, and then serves. */
 function hasSibling({ instances, snapshot }: Model, name: string): boolean {
   for (const other of instances.get(templateOf(name) ?? '') ?? []) {
     const isLaunched = snapshot.units.get(other)?.desiredState === 'launched';

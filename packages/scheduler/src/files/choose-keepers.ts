@@ -1,20 +1,20 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot, Machine } from '@muster/core';
 
-/** How many keepers a cluster has at most, unless they are the servers of muster's own etcd. */
+/** The number of keepers with an external etcd. With a managed one, all servers are keepers. */
 const wanted = 3;
 
 export interface KeeperInput {
   readonly snapshot: Pick<ClusterSnapshot, 'keepers' | 'machines' | 'losses'>;
-  /** The ids of the servers of muster's own etcd. null: the cluster has another etcd. */
+  /** The ids of the servers of muster's own etcd. Null if etcd is external. */
   readonly servers: readonly string[] | null;
   /** The keepers that have been absent for too long. */
   readonly overdue: ReadonlySet<string>;
 }
 
 /**
- * Returns the sorted ids of the machines that are to hold every tree. A keeper stays as long as it
- * does its job, because a new one has to fetch everything.
+ * Returns the sorted ids of the machines that are to hold every tree. Working keepers are never
+ * replaced, because a new one has to fetch everything.
  */
 export function chooseKeepers(input: KeeperInput): string[] {
   const { snapshot, servers, overdue } = input;

@@ -7,8 +7,8 @@ import { chooseKeepers } from './choose-keepers.ts';
 
 export interface KeeperOptions {
   /**
-   * Returns the ids of the servers of muster's own etcd, or null until they have been read. Absent:
-   * the cluster has another etcd.
+   * Returns the ids of the servers of muster's own etcd, or null until they have been read. Absent
+   * if etcd is external.
    */
   readonly servers?: (() => readonly string[] | null) | undefined;
 }
@@ -20,13 +20,13 @@ interface Parts
 }
 
 export interface KeeperStep {
-  /** null: the record stays as it is. */
+  /** The new list of keepers. Null if the record is unchanged. */
   readonly write: { readonly machines: readonly string[]; readonly expect: Revision } | null;
-  /** When to decide again if no record changes, in boot-clock ms; null: not necessary. */
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
-/** A reboot takes less time than this, and so causes no transfers. */
+/** A keeper is replaced after this long an absence. A reboot is shorter, and causes no transfer. */
 const maxAbsenceMs = 10 * 60_000;
 const againMs = 1_000;
 
@@ -34,7 +34,7 @@ const againMs = 1_000;
 export class KeeperUpdates {
   readonly #parts: Parts;
   #absentSince: Absences = new Map();
-  /** The last write. It is not repeated at once, because the snapshot may only lack its result. */
+  /** The last write. Its retry is delayed, because the snapshot may just not show it yet. */
   #tried: { readonly expect: Revision; readonly until: number } | null = null;
 
   constructor(parts: Parts) {

@@ -3,21 +3,20 @@ import { treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 
 const unusedMs = 3_600_000;
-/** How long a tree waits at most for the text that an upload is to end with. */
+/** How long an unreferenced tree is kept at most while its upload may still be in progress. */
 const maxUploadMs = 24 * 3_600_000;
 
-/** Notes since when no stored text has named each tree, for one term of a leader. */
+/** Tracks since when no stored unit file has referred to each tree, for one term of a leader. */
 export class UnusedTrees {
   #unused: ReadonlyMap<Digest, { readonly revision: Revision; readonly since: number }> = new Map();
   /** The revision of the previous snapshot. */
   #seen: Revision = Infinity;
-  /** When a record that no text names was last written, in boot-clock ms. */
+  /** When an unreferenced tree was last written, in boot-clock ms. */
   #uploadedAt = -Infinity;
 
   /**
-   * Returns the records to remove, with their mod revisions. musterctl sends its trees one after the
-   * other, and the texts last. So the hour of a tree is extended while others arrive, and while it
-   * waits for its second copy.
+   * Returns the tree records to remove, with their mod revisions. musterctl uploads the trees first
+   * and the unit files last, so a tree is kept longer while others arrive or it is not replicated.
    * @param snapshot - must have no unreadable record
    * @param now - boot-clock ms
    */

@@ -1,12 +1,12 @@
-/** Names a copy, which is a unit on one machine, as a key of sets and maps. */
+/** Identifies a copy (a unit on one machine) in sets and maps. */
 export type CopyKey = `${string} on ${string}`;
 
-/** @param machine - null: the unit has no machine */
+/** Pass null as the machine for a unit that has none. */
 export function copyKey(unit: string, machine: string | null): CopyKey {
   return `${unit} on ${machine ?? ''}`;
 }
 
-/** Names of units contain no spaces. */
+/** Splits a key at its spaces, which unit names cannot contain. */
 export function copyOf(key: CopyKey): { readonly unit: string; readonly machine: string } {
   const [unit = '', , machine = ''] = key.split(' ');
   return { unit, machine };

@@ -6,9 +6,9 @@ import type { Host } from './host.ts';
 import { allocatePreviousContent } from './previous-content.ts';
 
 /**
- * Updates what a host contains of one unit from the snapshot: whether the unit belongs there,
- * whether it may still run there, and the resources that it uses.
- * @param unit - undefined: the unit does not exist, or its file cannot be read
+ * Updates a host from the snapshot for one unit: whether the unit is placed there, whether it is
+ * still terminating there, and which resources it uses.
+ * @param unit - undefined if the unit does not exist or its file cannot be read
  */
 export function updateHostContents(
   host: Host,
@@ -26,9 +26,7 @@ export function updateHostContents(
   host.index.resourcesChanged(host);
 }
 
-/**
- * Whether the machine was assigned, or runs, another version of the unit file than the current one.
- */
+/** Whether the machine was assigned, or runs, an outdated version of the unit file. */
 export function hasOtherContent(
   { units, assignments, states }: ClusterSnapshot,
   name: string,

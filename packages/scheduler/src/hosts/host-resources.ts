@@ -30,32 +30,29 @@ export interface ResourceUser {
  * amount counts. The ports of all reasons count.
  * - `placed`: the unit belongs there, or has a reservation there.
  * - `terminating`: the unit does not belong there any more, but may still run.
- * - `assigned`: its assignment there has another version of the unit file than the current one.
- * - `running`: the machine reports that it runs with another version of the unit file.
+ * - `assigned`: its assignment there has an outdated version of the unit file.
+ * - `running`: the machine reports that it runs with an outdated version of the unit file.
  */
 type Reason = 'placed' | 'terminating' | 'assigned' | 'running';
 
-/** The resources of one machine: how much there is, and which units use it. Planning changes it. */
+/** The resources of one machine and the units that use them. Planning mutates this. */
 export interface HostResources {
-  /** The whole machine, to which percentages refer. Infinity: not known. */
+  /** The machine's full capacity, to which percentages refer. Infinity if unknown. */
   readonly total: Amounts;
-  /** What all units together may use. Infinity: there is no limit. */
+  /** What all units together may use. Infinity if there is no limit. */
   readonly allocatable: Amounts;
-  /** The CPUs that are online; null: not known, and every CPU is taken to exist. */
+  /** The CPUs that are online. Null if unknown, in which case every CPU is assumed to exist. */
   readonly cpus: { readonly numbers: ReadonlySet<number>; readonly list: string } | null;
   readonly allocated: Record<ResourceKind, number>;
-  /** By unit. */
+  /** The allocations by unit name. */
   readonly allocations: Map<string, Allocation>;
-  /** `tcp/80` → units that listen on that port, on any address. */
+  /** Maps a key like `tcp/80` to the units that listen on that port, on any address. */
   readonly listeners: Map<string, Set<Allocation>>;
-  /**
-   * Grows at least whenever a unit begins to use less. `CapacityIndex` checks the machine again
-   * then.
-   */
+  /** Incremented whenever resources may have been freed, to invalidate `CapacityIndex`. */
   timesFreed: number;
 }
 
-/** What one unit uses. */
+/** The resources that one unit uses on one machine. */
 interface Allocation {
   readonly unit: string;
   readonly reasons: ReadonlyMap<Reason, Resources>;
@@ -78,7 +75,7 @@ export function createHostResources(capacity: Capacity): HostResources {
   };
 }
 
-/** Records what a unit uses for this reason. The earlier record for the same reason is replaced. */
+/** Records what a unit uses for this reason, replacing the earlier record for the reason. */
 export function allocate(
   hostResources: HostResources,
   reason: Reason,
@@ -145,8 +142,7 @@ function listenerKey({ protocol, port }: PortClaim): string {
 const noUnits: ReadonlySet<string> = new Set();
 
 /**
- * Describes the first resource that the machine lacks for a unit; null: it has enough. Ports are
- * not checked.
+ * Describes the first resource that the machine lacks for a unit, or returns null. Ignores ports.
  * @param without - units that will have left before the unit arrives
  */
 export function resourceShortage(
@@ -177,8 +173,8 @@ function freeFor(
 }
 
 /**
- * A quick check for any unit that needs these resources and uses nothing of the machine yet. `true`
- * holds until resources are freed. After `false`, `resourceShortage` and `findPortConflict` decide.
+ * A quick check for a unit that has no allocation on the machine yet. True stays valid until
+ * resources are freed. After false, `resourceShortage` and `findPortConflict` have to decide.
  */
 export function lacksResources(hostResources: HostResources, resources: Resources): boolean {
   const { total, allocatable, allocated } = hostResources;
@@ -190,8 +186,8 @@ export function lacksResources(hostResources: HostResources, resources: Resource
 }
 
 /**
- * Whether a unit has the port and cannot share it with any unit that needs these resources. Sockets
- * do not count, because a socket shares its ports with the service that it starts.
+ * Whether the port is in use by a unit that cannot share it. Socket units are ignored, because a
+ * socket shares its ports with the service that it starts.
  */
 function isPortTaken(
   { listeners }: HostResources,
@@ -237,7 +233,7 @@ function firstMissingCpu({ cpus }: HostResources, { allowedCpus }: Resources): n
 }
 
 /**
- * Finds a unit that has a port which this unit needs; null: all ports are free.
+ * Finds another unit that uses a port which this unit needs. Null if all ports are free.
  * @param without - units that will have left before the unit arrives
  * @param counts - whether a unit that has the port is a conflict
  */
@@ -254,7 +250,7 @@ export function findPortConflict(
 ): { readonly by: string; readonly claim: PortClaim } | null {
   if (resources === null) return null;
   for (const claim of resources.ports) {
-    // The first by name, so that users see the same unit each time.
+    // Pick the first unit by name, so that users see the same one each time.
     let by: string | null = null;
     for (const allocation of hostResources.listeners.get(listenerKey(claim)) ?? []) {
       const other = allocation.unit;
@@ -274,10 +270,7 @@ export function hasPort(resources: Resources | null, claim: PortClaim): boolean 
   return resources?.ports.some((port) => portsConflict(claim, port)) === true;
 }
 
-/**
- * Units that use one of the port numbers that this unit uses, on any address. The unit itself is
- * included.
- */
+/** Lists the units that use any of this unit's port numbers, including the unit itself. */
 export function portUsers({ allocations, listeners }: HostResources, name: string): string[] {
   const allocation = allocations.get(name);
   if (allocation === undefined) return [];

@@ -4,8 +4,8 @@ import type { HostResources } from './host-resources.ts';
 import type { UnitSpec } from './unit-spec.ts';
 
 /**
- * Follows the changes of all hosts to keep indexes up to date. During a trial, a host also
- * registers how to undo each change.
+ * Is notified of changes to any host, to keep indexes up to date. While changes are tentative, a
+ * host also registers how to undo each of them.
  */
 export interface HostChanges {
   unitAdded(host: Host, unit: UnitSpec): void;
@@ -15,51 +15,49 @@ export interface HostChanges {
   onRollback(undo: () => void): void;
 }
 
-/** A machine that is present, as the scheduler sees it. Planning changes what it contains. */
+/** A present machine and the units on it, as the scheduler sees them. Planning mutates it. */
 export interface Host {
   readonly id: string;
   /** The index over all hosts. It is notified of every change. */
   readonly index: HostChanges;
-  /** The position among the hosts that take new units, sorted by id; -1: the machine takes none. */
+  /** The position among the schedulable hosts, sorted by id. -1 if the host is not schedulable. */
   rank: number;
   /** The machine's own metadata, overridden by the operator's settings. */
   readonly metadata: Metadata;
-  /** `agent.enabled` is false there: every unit has to leave. */
+  /** Whether the machine has `agent.enabled: false`, so that every unit has to leave. */
   readonly isRetiring: boolean;
-  /** As in `Machine`. */
+  /** The installed versions of podman and HAProxy. See `Machine`. */
   readonly podman: string | undefined;
   readonly haproxy: string | undefined;
-  /** See `Machine.diskProblem`. */
+  /** Whether a disk of the machine is full or read-only. See `Machine.diskProblem`. */
   readonly hasDiskProblem: boolean;
-  /** As in `Machine`. */
+  /** The machine's former IP address, if it has lost it. See `Machine.lostAddress`. */
   readonly lostAddress: string | undefined;
   readonly knowsOnce: boolean;
   readonly knowsChecks: boolean;
   readonly knowsFiles: boolean;
   readonly knowsRoutes: boolean;
-  /** As in `Machine`. */
+  /** The CPU architecture. See `Machine.architecture`. */
   readonly architecture: string | undefined;
-  /** The machine takes no new units. null: it takes them. */
+  /** The cordon, drain or reboot that keeps new units off the machine. Null if there is none. */
   readonly maintenance: Maintenance | null;
-  /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
+  /** The units that belong on this host, by name. Some may still be `incoming`. */
   readonly placed: Map<string, UnitSpec>;
-  /**
-   * The units of `placed` that have `Conflicts=`. They are kept apart because most units have none.
-   */
+  /** The subset of `placed` with `Conflicts=`, as a fast path: most units have none. */
   readonly withConflicts: Map<string, UnitSpec>;
   /**
-   * Names in `placed` that have not arrived yet: they have to end on another machine first, or
-   * other units have to leave here first.
+   * The units in `placed` that cannot start yet, because they have to stop on another machine
+   * first, or because other units have to leave this one.
    */
   readonly incoming: Set<string>;
   /**
-   * Units that may still run here although they do not belong here, including released copies;
-   * null: the requirements of the unit are not known.
+   * Units that may still run here although they do not belong here, including released copies. The
+   * value is null if the unit's requirements are unknown.
    */
   readonly terminating: Map<string, UnitSpec | null>;
   /** The units of `terminating` that have `Conflicts=`. */
   readonly terminatingWithConflicts: Map<string, UnitSpec>;
-  /** Counts over all hosts. They are notified of every change. */
+  /** The unit counts per group across all hosts. They are notified of every change. */
   readonly groupCounts: Pick<HostChanges, 'unitAdded' | 'unitRemoved'>;
   readonly hostResources: HostResources;
 }
@@ -114,7 +112,7 @@ export function startTermination(host: Host, name: string, unit: UnitSpec | null
   removeUnit(host, name);
 }
 
-/** Records that a unit in `placed` has not arrived yet. */
+/** Records that a unit in `placed` cannot start on this host yet. */
 export function markIncoming(host: Host, name: string): void {
   host.incoming.add(name);
   if (host.index.isTrial) host.index.onRollback(() => host.incoming.delete(name));
@@ -145,7 +143,7 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
   host.index.resourcesChanged(host);
 }
 
-/** A host as its owner, the incremental model, may change it. */
+/** The writable view of a host, which only the incremental model uses. */
 export type OwnHost = Host & {
   metadata: Metadata;
   isRetiring: boolean;
@@ -192,7 +190,7 @@ export function emptyHost(
   };
 }
 
-/** Computes all allocations again for a new capacity, because they may be percentages of it. */
+/** Recomputes all allocations for a new capacity, because some are percentages of it. */
 export function rebuildHostResources(
   { capacity }: Machine,
   { hostResources }: Host,

@@ -1,13 +1,10 @@
 import type { Host } from './host.ts';
 
-/**
- * Keeps machines sorted by load, then by id. A changed load moves one entry instead of sorting
- * again.
- */
+/** Keeps hosts sorted by load, then by id. A changed load moves only one entry. */
 export class LoadOrder {
   readonly #hosts: readonly Host[];
   readonly #loadOf: (host: Host) => number;
-  /** The load with which each host is in `#order`, by rank. */
+  /** The load by which each host is currently sorted in `#order`, indexed by rank. */
   readonly #loads: Float64Array;
   /** Ranks of the hosts, sorted by load. */
   readonly #order: Int32Array;
@@ -22,7 +19,7 @@ export class LoadOrder {
     this.#order = Int32Array.from(byLoad);
   }
 
-  /** @param position - from 0; undefined: there are no more hosts */
+  /** Returns the host at this position, counted from 0, or undefined past the end. */
   at(position: number): Host | undefined {
     return this.#hosts[this.#order[position] ?? -1];
   }

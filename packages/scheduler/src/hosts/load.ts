@@ -1,9 +1,7 @@
 import type { Host } from './host.ts';
 import type { HostResources } from './host-resources.ts';
 
-/**
- * What each unit adds to the load of its machine, so that units without reservations count as well.
- */
+/** The load that each unit adds to its machine, even if it reserves no resources. */
 const unitWeight = 1;
 
 /**
@@ -17,7 +15,7 @@ export function loadOf({ hostResources, placed }: Host): number {
   return 100 * share + unitWeight * placed.size;
 }
 
-/** For people; null: nothing is reserved on the machine. */
+/** Describes a host's load for users. Null if nothing is reserved on the machine. */
 export function describeLoad({ hostResources, placed }: Host): string | null {
   const memory = shareOf(hostResources, 'memory');
   const cpu = shareOf(hostResources, 'cpu');
@@ -27,7 +25,7 @@ export function describeLoad({ hostResources, placed }: Host): string | null {
   return `${units}, ${Math.ceil(100 * Math.max(memory, cpu))} % of its ${fullest} reserved`;
 }
 
-/** Between 0 and 1. More than 1: the capacity has become smaller than what is reserved. */
+/** Returns the reserved fraction. It exceeds 1 if the capacity has shrunk too far. */
 function shareOf({ allocated, allocatable }: HostResources, kind: 'memory' | 'cpu'): number {
   if (allocated[kind] === 0) return 0;
   return allocated[kind] / Math.max(1, allocatable[kind]);

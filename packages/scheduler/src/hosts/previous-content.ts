@@ -4,9 +4,8 @@ import { allocate, deallocate } from './host-resources.ts';
 import type { HostResources, ResourceUser } from './host-resources.ts';
 
 /**
- * Reads which resources a unit uses with this text of its unit file, which may be an older version.
- * @param text - undefined: that version is not stored any more
- * @returns null: not known
+ * Reads the resources that a unit uses with this version of its file. Null if they are unknown.
+ * @param text - undefined if that version is no longer stored
  */
 export function readResourceUser(name: string, text: string | undefined): ResourceUser | null {
   // Fast path: most units reserve nothing, and their files need not be parsed.

@@ -1,34 +1,28 @@
 import type { NamedCredential, Glob, Requirements, ReachablePort } from '@muster/core';
 
-/** A unit with a readable file, as the scheduler needs it. */
+/** A unit with its parsed file, reduced to what the scheduler needs. */
 export interface UnitSpec {
   readonly name: string;
-  /** Of the unit file that the rest comes from. During a rolling change it may be the old one. */
+  /** The hash of the parsed unit file. During a rolling change it may be the old file. */
   readonly hash: string;
   /** The age of the unit. Of two units that cannot share a machine, the older one stays. */
   readonly createRevision: number;
   readonly requirements: Requirements;
   readonly conflicts: readonly Glob[];
   readonly replaces: readonly Glob[];
-  /**
-   * Everything that decides which machines suit the unit. Units with the same key share cached
-   * answers. See `machineKeyOf`.
-   */
+  /** A cache key of all requirements that decide which machines suit the unit: `machineKeyOf`. */
   readonly machineKey: string;
-  /** `machineKey` and the resources that the unit needs; null: it needs none. */
+  /** A cache key of `machineKey` and the unit's resources. Null if it needs no resources. */
   readonly resourceKey: string | null;
-  /**
-   * Whether the unit is finished when it has ended successfully, like a oneshot. Other units should
-   * stay up.
-   */
+  /** Whether the unit is a job that exits when it is done, like a oneshot, rather than a daemon. */
   readonly endsWhenDone: boolean;
-  /** It has `Type=oneshot`, and does its work while it is `activating`. */
+  /** Set for `Type=oneshot`. Such a unit does its work while it is `activating`. */
   readonly isOneshot?: true;
-  /** The ports behind its name. Absent: it has no name and no route, and so no address. */
+  /** The ports published under the unit's network name. Absent if it has no name and no route. */
   readonly ports?: readonly ReachablePort[];
-  /** The credentials that it names. Absent: none. */
+  /** The credentials that the unit file refers to. Absent if there are none. */
   readonly credentials?: readonly NamedCredential[];
-  /** The project that its mark names. Absent: it is not confined. */
+  /** The project whose sandbox the unit file contains. Absent if the unit is not confined. */
   readonly confinedIn?: string;
 }
 

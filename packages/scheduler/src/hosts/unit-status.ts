@@ -29,18 +29,15 @@ interface WithSpecs extends WithSnapshot {
   readonly specs: ReadonlyMap<string, Pick<UnitSpec, 'endsWhenDone'>>;
 }
 
-/**
- * Whether the unit should be on a machine. A template never runs, but a loaded template has its
- * file written.
- */
+/** Whether the unit should be on a machine. For a template, that is so only if it is `loaded`. */
 export function isWanted({ name, desiredState }: Unit): boolean {
   if (desiredState === 'launched') return !parseUnitName(name).isTemplate;
   return desiredState === 'loaded';
 }
 
 /**
- * What the machine reports about a unit in its current boot, even if that does not answer the
- * current assignment; null: nothing. A report from before a reboot does not count.
+ * Returns the unit's state as reported in the machine's current boot, or null. The state may be
+ * older than the current assignment.
  */
 export function presentState(
   { snapshot }: WithSnapshot,
@@ -51,10 +48,7 @@ export function presentState(
   return state?.bootId === snapshot.machines.get(machine)?.bootId ? (state ?? null) : null;
 }
 
-/**
- * What the machine reports about a unit since it carried out the current assignment; null: nothing
- * yet.
- */
+/** Returns the unit's state if the machine has carried out the current assignment, or else null. */
 export function answeringState(
   model: WithSnapshot,
   name: string,
@@ -66,7 +60,7 @@ export function answeringState(
   return answers(model, state, assignment) ? state : null;
 }
 
-/** A kept copy answers no assignment. In a rolling change it counts as it is until its turn comes. */
+/** A copy kept since a restore never answers, so its state counts while it waits for its turn. */
 function answers({ snapshot }: WithSnapshot, state: UnitState, assignment: Assignment): boolean {
   if (state.kept === undefined) return state.answers >= assignment.modRevision;
   const unit = snapshot.units.get(state.unit);
@@ -82,8 +76,8 @@ export function conditionOn(model: WithSpecs, name: string, machine: string): Co
 }
 
 /**
- * The verdict of `Check=` on an active copy, since its machine carried out the current assignment.
- * null: the copy has no check, or is not active.
+ * Returns the status of a copy's health check (`Check=`) under its current assignment. Null if the
+ * copy is not active, or if it has no check or only an advisory one.
  */
 export function checkStatusOn(
   model: WithSnapshot,
@@ -102,26 +96,26 @@ function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {
   return outcomeOf(state, copy, model.specs.get(name));
 }
 
-/** Whether a copy has done what its assignment says. A successor is not where it belongs yet. */
+/** Whether a copy has reached the state that its assignment asks for. A successor never has. */
 export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
   const role = model.snapshot.assignments.get(name)?.get(machine)?.role;
   return role !== 'successor' && outcomeOn(model, name, machine) === 'done';
 }
 
-/** Whether a copy will not arrive by itself, or it is only loaded and its last run has failed. */
+/** Whether a copy cannot reach its desired state, or is only loaded and its last run failed. */
 export function hasFailedOn(model: WithSpecs, name: string, machine: string): boolean {
   const condition = conditionOn(model, name, machine);
-  // `outcomeOf` knows which verdicts of a check count.
+  // An unhealthy copy is left to `outcomeOf`, which knows when a failing check is final.
   if (condition !== 'unhealthy' && isWrong(condition)) return true;
   return outcomeOn(model, name, machine) === 'failed';
 }
 
-/** The verb for a sentence about a copy that has failed. */
+/** Returns the verb that messages use for a failed copy. */
 export function failureVerb(model: WithSpecs, name: string, machine: string): 'ended' | 'failed' {
   return conditionOn(model, name, machine) === 'ended' ? 'ended' : 'failed';
 }
 
-/** Whether a launched copy is down and should be: it has finished, or is not meant to run there. */
+/** Whether a launched copy is down for a good reason: it has finished, or was skipped there. */
 export function isAtRest(model: WithSpecs, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
@@ -131,8 +125,8 @@ export function isAtRest(model: WithSpecs, name: string, machine: string): boole
 }
 
 /**
- * Whether a job is over, so that it must not be started on another machine. A skipped one counts:
- * with `ConditionPathExists=!/var/lib/done` it would run again there.
+ * Whether a job has finished, so that it must not be started on another machine. A skipped job
+ * counts too: with `ConditionPathExists=!/var/lib/done` it would run again elsewhere.
  */
 export function hasFinished(model: WithSpecs, name: string, machine: string): boolean {
   return model.specs.get(name)?.endsWhenDone === true && isAtRest(model, name, machine);
@@ -144,18 +138,15 @@ export function isOver(model: WithSpecs, name: string, machine: string): boolean
   return (state !== null && activityOf(state) === 'exited') || hasFinished(model, name, machine);
 }
 
-/**
- * Whether a copy runs, passes its check, and will go on running: its machine does not have to stop
- * or restart it.
- */
+/** Whether a copy runs, passes its health check, and has no stop or restart pending. */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
   const state = presentState(model, name, machine);
   return state !== null && isServing(state) && keepsRunning(model, state);
 }
 
 /**
- * Whether a copy fails its check, but proxies send it requests because no copy of its route is up.
- * A copy that starts now would get none before it has passed, so this one must not simply be stopped.
+ * Whether a copy is unhealthy but still gets requests, because no copy of its route is healthy. It
+ * must not simply be stopped: a new copy would get no requests until it passes its check.
  */
 export function servesWhileFailing(model: WithSnapshot, unit: string, machine: string): boolean {
   const state = presentState(model, unit, machine);
@@ -163,7 +154,7 @@ export function servesWhileFailing(model: WithSnapshot, unit: string, machine: s
   return getsRequests(model.snapshot.addresses, { unit, machine });
 }
 
-/** Whether clients would lose something if this copy were stopped. */
+/** Whether the copy serves clients, so that stopping it would affect them. */
 export function hasClients(model: WithSnapshot, name: string, machine: string): boolean {
   return isRunning(model, name, machine) || servesWhileFailing(model, name, machine);
 }

@@ -14,7 +14,7 @@ interface Access {
   readonly leadership: Pick<Leadership, 'credentials'>;
 }
 
-/** Ends the trials of credentials that are decided. The next pass repeats a write that fails. */
+/** Keeps or rolls back new credential values. The next pass retries a write that fails. */
 export async function endTrials(
   parts: Parts,
   { view, planner, leadership }: Access,

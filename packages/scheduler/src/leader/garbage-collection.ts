@@ -9,32 +9,22 @@ export interface GarbageCollectorOptions {
   readonly clock: Clock;
   readonly log: Log;
   /**
-   * How long etcd keeps old revisions; null: it is not compacted. The function is called each time,
-   * because the setting may change.
+   * Returns the current setting for how long etcd keeps old revisions. Null disables compaction.
    */
   readonly compactMs: () => number | null;
 }
 
 const everyMs = 60_000;
-/**
- * A file is written before, or together with, the record that refers to it. A younger file may
- * still get one.
- */
+/** The grace period of an unreferenced file, since the record that refers to it may come later. */
 const unusedMs = 10 * 60_000;
 
-/**
- * A `file/` key that no record refers to. `since`: when this leader first saw that, in boot-clock
- * ms.
- */
+/** An unreferenced `file/` key, and since when this leader has seen it so, in boot-clock ms. */
 export interface Unused {
   readonly revision: Revision;
   readonly since: number;
 }
 
-/**
- * Finds files that no record refers to. `since` is taken from `before`, unless the file was written
- * again.
- */
+/** Finds unreferenced files. `since` is taken from `before`, unless the file was rewritten. */
 export function unusedFiles(
   snapshot: ClusterSnapshot,
   before: ReadonlyMap<string, Unused>,
@@ -72,10 +62,7 @@ export class GarbageCollector {
   #unused: ReadonlyMap<string, Unused> = new Map();
   readonly #trees = new UnusedTrees();
   #compacted: Revision = 0;
-  /**
-   * Revisions and when they were current (boot-clock ms), oldest first. There is one entry for each
-   * minute.
-   */
+  /** The revision at each minute, oldest first. `at` is in boot-clock ms. */
   #history: { readonly revision: Revision; readonly at: number }[] = [];
 
   constructor(options: GarbageCollectorOptions) {

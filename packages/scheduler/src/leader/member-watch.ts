@@ -1,11 +1,11 @@
 import type { Clock, EtcdMember, EtcdMembers, Log } from '@muster/core';
 
-/** How often the members are asked while a reboot depends on them. */
+/** How often the members of etcd are probed while a reboot depends on them. */
 export const probeEveryMs = 1_000;
-/** A probe waits two seconds for a member that is silent. */
+/** How long a probe's result is valid. It exceeds the probe's own timeout of two seconds. */
 const maxAgeMs = 5_000;
 
-/** Asks the members of etcd in the background, so that a silent one does not hold up the scheduler. */
+/** Probes the members of etcd in the background, so that a dead one does not block a pass. */
 export class MemberWatch {
   readonly #options: { readonly members?: EtcdMembers; readonly clock: Clock; readonly log: Log };
   #last: { readonly members: readonly EtcdMember[] | null; readonly askedAt: number } = {
@@ -22,7 +22,7 @@ export class MemberWatch {
     this.#options = options;
   }
 
-  /** Returns the latest answers, and asks again. null: there are no recent ones. */
+  /** Returns the latest result, or null if it is stale, and starts a new probe if one is due. */
   latest(): readonly EtcdMember[] | null {
     const now = this.#options.clock.monotonic();
     const { members, askedAt } = this.#last;

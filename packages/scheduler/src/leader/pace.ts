@@ -2,14 +2,14 @@ const minRestMs = 5;
 const maxRestMs = 200;
 const gatherMsPerMachine = 2;
 const maxGatherMs = 1_000;
-/** No more are gathered after a plan of this size, because the lease is not renewed during a plan. */
+/** Batching stops at this many new units, because the lease is not renewed during a plan. */
 const enoughUnits = 2_000;
 
-/** Decides how long the scheduler rests after a pass, for one term of a leader. */
+/** Decides how long the scheduler pauses after a pass, for one term of a leader. */
 export class Pace {
   #waitedMs = 0;
   #gatherMs = 0;
-  /** The units in the last plan. Those of a leader's first plan do not count as new. */
+  /** The unit count of the last plan. Infinity makes the first plan count no unit as new. */
   #units = Infinity;
 
   /** Call this at the start of each pass. */
@@ -18,15 +18,15 @@ export class Pace {
     this.#gatherMs = 0;
   }
 
-  /** Notes time in which the pass only waited for etcd, and which needs no rest. */
+  /** Records time that the pass spent waiting for etcd, which does not lengthen the pause. */
   waited(ms: number): void {
     this.#waitedMs += ms;
   }
 
   /**
-   * A large launch arrives in many requests. If each were placed at once, hundreds of machines would
-   * get one unit at a time, and each would cost a pass of an agent and a write. So the rest grows with
-   * the number of machines that the new units can reach.
+   * Lengthens the pause to batch new units. A large launch arrives in many requests, and placing
+   * each at once would cost hundreds of agents a pass and a write for every single unit. So the
+   * pause grows with the number of machines that the new units can reach.
    */
   planned({ units, machines }: { readonly units: number; readonly machines: number }): void {
     const added = units - this.#units;

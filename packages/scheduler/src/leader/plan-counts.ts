@@ -1,28 +1,28 @@
 import { movesUnderWay } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 
-/** The cluster as the leader saw it in its latest plan. */
+/** Figures about the cluster from the leader's latest plan, for metrics. */
 export interface PlanCounts {
   readonly units: number;
   readonly machines: number;
   readonly unplaced: number;
   /** Machines that have assignments but no presence. */
   readonly absent: number;
-  /** Whether units of failed machines are held back. */
+  /** Whether the brake currently prevents failover. */
   readonly isBraked: boolean;
-  /** Machines that are `cordoned`, or else by the state of their task. */
+  /** The number of machines in each state of a drain or reboot, or just `cordoned`. */
   readonly maintenance: ReadonlyMap<string, number>;
-  /** Machines whose reboot has a problem. */
+  /** The number of machines whose reboot has a problem. */
   readonly rebootProblems: number;
-  /** Machines that say that they need a reboot. */
+  /** The number of machines that report that they need a reboot. */
   readonly rebootsNeeded: number;
-  /** Moves under way, of all kinds. */
+  /** The number of moves in progress, of all kinds. */
   readonly moves: number;
-  /** For figures that take too long to count in each plan. */
+  /** The snapshot, from which metrics that are too costly for each plan are computed on demand. */
   readonly snapshot: ClusterSnapshot;
 }
 
-/** Counts machines that take no new units, and moves under way, for metrics. */
+/** Counts the machines under maintenance, the reboots, and the moves in progress, for metrics. */
 export function countMoves({
   maintenance: records,
   machines,

@@ -2,7 +2,7 @@ import type { Log } from '@muster/core';
 import type { Unplaced } from '../placement/plan.ts';
 import type { Plan } from '../placement/plan.ts';
 
-/** A problem of a unit or of a cycle. */
+/** An unplaced unit, a unit without attempts left, or a `Replaces=` cycle. */
 type Problem = Unplaced | Plan['exhausted'][number] | { readonly units: readonly string[] };
 
 /** Logs what a plan could not do. A problem is logged again only if its reasons have changed. */
@@ -50,10 +50,7 @@ function isSame(a: Unplaced, b: Unplaced): boolean {
   );
 }
 
-/**
- * Leaves out which machine gives a reason, and how much of a resource it has left. Both change with
- * every unit that comes or goes.
- */
+/** Summarizes the refusals without machine names and free amounts, which change with every unit. */
 function summaryOf({ reason, machines }: Unplaced): string {
   const kinds = new Set(machines.map((each) => each.scarce ?? each.reason));
   return JSON.stringify([reason, ...[...kinds].sort()]);

@@ -9,8 +9,8 @@ export class ReadYourWrites {
   readonly #view: Pick<ClusterView, 'snapshot' | 'refresh'>;
   readonly #clock: Clock;
   /**
-   * The last change that was written, which is also the last to appear in the snapshot. `unknown`:
-   * the answer to a write was lost. null: nothing is missing.
+   * The last committed change, until the snapshot shows it. Null if nothing is pending, and
+   * `unknown` if the response to a write was lost.
    */
   #unseen: PlacementChange | 'unknown' | null = null;
 
@@ -19,15 +19,15 @@ export class ReadYourWrites {
     this.#clock = clock;
   }
 
-  /** Has to be called before writing. If the write throws, its result is not known. */
+  /** Has to be called before a commit, so that its result counts as unknown if it throws. */
   begin(): void {
     this.#unseen = 'unknown';
   }
 
   /** Has to be called after writing. @param written - in the order in which they were committed */
   end(written: readonly PlacementChange[]): void {
-    // A change without a placement record, before and after, only removes assignments. Planning
-    // does not have to wait for it.
+    // A change without a placement before and after only removes assignments, so do not wait for
+    // it.
     const isVisible = (c: PlacementChange): boolean =>
       c.placement !== null || c.placementRevision !== 0;
     this.#unseen = written.findLast(isVisible) ?? null;
@@ -45,7 +45,7 @@ export class ReadYourWrites {
     this.#unseen = null;
   }
 
-  /** Whether the snapshot lacks a write that is known. */
+  /** Whether the snapshot still lacks the last committed change. */
   #isMissing(): boolean {
     if (this.#unseen === null || this.#unseen === 'unknown') return false;
     const { unit, placementRevision } = this.#unseen;

@@ -27,17 +27,17 @@ interface RebootsOptions {
 type Decided = Reboot & RebootDecision;
 
 /**
- * Carries out the steps of reboots, for one term of a leader. What it remembers only shortens waits
- * and orders the queue, so that a new leader is safe without it.
+ * Carries out the steps of reboots, for one term of a leader. Its in-memory state only shortens
+ * waits and orders the queue, so a new leader is safe without it.
  */
 export class Reboots {
   readonly #options: RebootsOptions;
   readonly #members: MemberWatch;
-  /** Condition → since when it holds, in boot-clock ms. */
+  /** Since when each condition of `hasLasted` has held, in boot-clock ms. */
   #since: ReadonlyMap<string, number> = new Map();
-  /** Machines whose reboot has begun and has not passed its check. The latest is last. */
+  /** Machines whose reboot has begun but has not passed its health check, the latest last. */
   readonly #begun = new Set<string>();
-  /** See `RebootContext.tried`. */
+  /** Machines whose OS update another machine has already tested. See `RebootContext.tried`. */
   readonly #tried = new Set<string>();
 
   constructor(options: RebootsOptions) {
@@ -46,8 +46,7 @@ export class Reboots {
   }
 
   /**
-   * Makes one step at most.
-   * @returns when to call again if nothing changes, in boot-clock ms; null: not necessary
+   * Writes at most one step. Returns when to call again, in boot-clock ms, or null for no deadline.
    */
   async step(readModel: () => Model, signal: AbortSignal): Promise<number | null> {
     const { view, leadership, clock, log } = this.#options;
@@ -116,7 +115,7 @@ export class Reboots {
   }
 }
 
-/** A machine does not lose its place in the queue while the members of etcd are being asked. */
+/** Picks the first step to write. A machine keeps its place in the queue while etcd is probed. */
 function firstStep(decided: readonly Decided[]): Decided | undefined {
   const first = decided.find(({ next, task, why }) => {
     return next !== undefined || (task.state === 'waiting' && why === membersUnknown);

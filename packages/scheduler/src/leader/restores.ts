@@ -26,12 +26,12 @@ interface RestoresOptions {
 const reportMs = 3_000;
 
 /**
- * The leader's part in a restore: it ends the hold when an operator has accepted, and releases kept
- * units. Each step follows from the records, so that the next leader goes on where this one has ended.
+ * Does the leader's part of a restore: it ends the hold once an operator has accepted, and releases
+ * kept units. Each step follows from the records, so that the next leader can continue.
  */
 export class Restores {
   readonly #options: RestoresOptions;
-  /** machine → when this leader first saw it during the hold, in boot-clock ms */
+  /** When this leader first saw each machine during the hold, in boot-clock ms. */
   readonly #seenAt = new Map<string, number>();
   #existed: ReadonlySet<string> = new Set();
   #arrivals: Arrivals | undefined;
@@ -41,8 +41,7 @@ export class Restores {
   }
 
   /**
-   * Takes the place of a pass during the hold.
-   * @returns when to call it again, in boot-clock ms; null: when a record changes
+   * Replaces the normal pass during the hold. Returns when to run again, in boot-clock ms, or null.
    */
   async hold(model: Model): Promise<number | null> {
     const { clock } = this.#options;
@@ -60,12 +59,12 @@ export class Restores {
   async #nextStep(model: Model, restore: Restore): Promise<unknown> {
     const { leadership, log } = this.#options;
     const { snapshot, kept, absent } = model;
-    // A drain may have ended long ago, and the machine may have got its units back.
+    // Turn restored drains into cordons: they may have ended long ago, and the units be back.
     for (const { task, ...record } of snapshot.maintenance.values()) {
       if (task?.type !== 'drain' || task.state === 'drained') continue;
       return leadership.writeMaintenance({ cordon: { origin: task.origin }, ...record });
     }
-    // These moves were planned for where the units were at the backup.
+    // Drop restored moves, which were planned for where the units were at the backup.
     if (snapshot.moves !== null) return leadership.writeMoves([], snapshot.moves.modRevision);
     if (snapshot.rebalance !== null)
       return leadership.writeRebalance(null, snapshot.rebalance.modRevision);
@@ -83,12 +82,12 @@ export class Restores {
     const addresses = [...new Set([...kept, ...routed])].flatMap(
       (name) => addressChange(model, name, circumstances) ?? [],
     );
-    // Proxies go by the records as soon as the hold is over, so these need the hosts of kept units.
+    // Write the routes of kept units first, because proxies use the records once the hold ends.
     const { writes } = planHosts(snapshot, new Set([...snapshot.units.keys(), ...kept]), addresses);
     for (const record of writes)
       await leadership.writeRoute(record.host, record, record.modRevision);
     if (writes.length > 0) return undefined;
-    // The operator has said that these machines are off, so the brake does not hold their units back.
+    // The operator has confirmed that these machines are off, so record them as accepted losses.
     const lost = [...absent].filter((id) => !snapshot.losses.has(id));
     const late = previewAcceptance(snapshot).missing;
     await writeAddresses(this.#options, addresses);
@@ -99,7 +98,7 @@ export class Restores {
     return undefined;
   }
 
-  /** @param plan - made from this model */
+  /** Decides which kept copies to release. `plan` has to be made from this model. */
   decide(model: Model, plan: Plan): ReleasePlan {
     const { kept, snapshot } = model;
     if (kept.size + snapshot.releases.size + this.#existed.size === 0)

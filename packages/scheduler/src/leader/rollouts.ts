@@ -18,21 +18,21 @@ interface RolloutsOptions {
   readonly log: Log;
 }
 
-/** A rollout needs five writes in a row at most. More are only due to conflicts. */
+/** The most steps per project and pass. A rollout needs five, and the rest allows for conflicts. */
 const maxSteps = 7;
 const retryMs = 2_000;
-/** A decision looks at every unit of a rollout, so that a large one is not decided in each pass. */
+/** Throttles large rollouts, because each decision has to look at every unit. */
 const restMsPerUnit = 0.25;
 
 /** Carries out the revisions of all projects, for one term of a leader. `nextStep` decides. */
 export class Rollouts {
   readonly #options: RolloutsOptions;
-  /** By project. */
+  /** Since when the copies of each project have been up. */
   readonly #arrivals = new Map<string, Arrivals>();
-  /** Project → its last failure, and when it is tried again, in boot-clock ms. */
+  /** The last error of each project, and when to retry, in boot-clock ms. */
   readonly #failures = new Map<string, { readonly why: string; readonly retryAt: number }>();
 
-  /** Project → its record at the last decision, and until when that stands, in boot-clock ms. */
+  /** Until when each project is throttled, in boot-clock ms, unless its record changes. */
   readonly #resting = new Map<string, { readonly modRevision: number; readonly until: number }>();
 
   constructor(options: RolloutsOptions) {
@@ -40,9 +40,9 @@ export class Rollouts {
   }
 
   /**
-   * Writes what is due. This comes before each plan, so that a plan sees all units of a revision at
-   * once. A write that fails delays only its project.
-   * @returns when to call again if nothing changes, in boot-clock ms; null: not necessary
+   * Writes the due steps of all rollouts. It runs before each plan, so that a plan sees all units
+   * of a revision at once. A write that fails delays only its project.
+   * @returns when to call again even if nothing changes, in boot-clock ms, or null
    */
   async advance(signal: AbortSignal): Promise<number | null> {
     const { view, clock, log } = this.#options;
@@ -69,7 +69,7 @@ export class Rollouts {
     return wakeAt === Infinity ? null : wakeAt;
   }
 
-  /** @returns when to look again; Infinity: after a change */
+  /** Advances one project. Returns when to check it again, or Infinity to wait for a change. */
   async #advance(name: string, signal: AbortSignal): Promise<number> {
     const { view, clock } = this.#options;
     for (let steps = 0; steps < maxSteps && !signal.aborted; steps += 1) {
@@ -111,7 +111,7 @@ export class Rollouts {
   }
 }
 
-/** Whether the snapshot has the writes of this step, or those that they were in conflict with. */
+/** Whether the snapshot shows this step's writes, or the writes that conflicted with them. */
 function isOutdated(step: RolloutStep, { projects, units, homes }: ClusterSnapshot): boolean {
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
   if (step.type === 'homes')

@@ -20,25 +20,19 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly contact: StoreConnectivity;
   /** When a machine has vanished, overdue leases show which others are about to vanish too. */
   readonly leases: MachineLeases;
-  /** Without it, no machine with a member of etcd is rebooted. */
+  /** Probes the members of etcd. Without it, no machine that runs a member is rebooted. */
   readonly members?: EtcdMembers;
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * ttl of machine leases. An absence counts only after etcd has answered the leader for longer
-   * than this. After an outage of etcd, healthy machines may be absent as well.
-   */
+  /** The TTL of machine leases. See `FailureDetectorOptions.machineTtlMs`. */
   readonly machineTtlMs: number;
-  /** How long etcd keeps old revisions; null: the scheduler does not compact it. */
+  /** How long etcd keeps old revisions. Null if the scheduler does not compact etcd. */
   readonly compactMs: number | null;
-  /**
-   * How often a plan is compared with one from scratch, in ms; default: five minutes. See
-   * `SelfCheck`.
-   */
+  /** How often `SelfCheck` verifies a plan, in ms. The default is five minutes. */
   readonly checkMs?: number;
   /**
-   * Other work of the leader, which runs beside the passes until the signal aborts. The view has all
-   * that earlier leaders wrote. Must not reject.
+   * Runs further leader-only work concurrently with the passes, until the signal aborts. The view
+   * contains all that earlier leaders wrote. Must not reject.
    */
   readonly whileLeading?: (
     access: {
@@ -53,10 +47,10 @@ export interface SchedulerOptions extends KeeperOptions {
 /** Receives what the scheduler does, for metrics. Must not throw. */
 export interface SchedulerObserver {
   readonly passed: (pass: PassEnd) => void;
-  /** Leadership was won, or has ended. */
+  /** Is called when this daemon wins or loses the leadership. */
   readonly leads: (isLeading: boolean) => void;
   readonly planned: (counts: PlanCounts) => void;
   readonly committed: (results: readonly CommitResult[]) => void;
-  /** A plan was compared with one from scratch. A difference is a defect. */
+  /** Is called after a plan was compared with one from scratch. A difference is a bug. */
   readonly checked: (result: 'same' | 'different') => void;
 }

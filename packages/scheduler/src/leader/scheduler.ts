@@ -94,10 +94,8 @@ interface Decided extends LossesStep {
 }
 
 /**
- * Places units while this daemon leads. `Planner` decides, from one snapshot, and `Leadership`
- * writes. Every write is fenced, so that a scheduler that has lost the leadership without knowing
- * it writes nothing. A second pass over the same snapshot writes nothing, and without a snapshot
- * there is no plan.
+ * Campaigns for the leadership, and runs a `Term` whenever this daemon wins it. Every write is
+ * fenced, so a scheduler that has lost the leadership without knowing it writes nothing.
  */
 export class Scheduler {
   readonly #options: SchedulerOptions;
@@ -119,7 +117,7 @@ export class Scheduler {
     this.#compactMs = options.compactMs;
   }
 
-  /** Takes effect from now on. @param ms - see `SchedulerOptions.compactMs` */
+  /** Changes `SchedulerOptions.compactMs` at run time. */
   setCompaction(ms: number | null): void {
     this.#compactMs = ms;
   }
@@ -201,7 +199,7 @@ export class Scheduler {
     }
   }
 
-  /** null: the signal aborted first. */
+  /** Opens a view, retrying until that works. Returns null if the signal aborts first. */
   async #open(
     openView: () => Promise<ClusterView>,
     signal: AbortSignal,
@@ -219,9 +217,8 @@ export class Scheduler {
   }
 
   /**
-   * Waits until the view contains everything that earlier leaders wrote. With an older view, this
-   * leader could allocate the same memory again, and etcd would not refuse it. @returns false: the
-   * signal aborted first
+   * Waits until the view contains all that earlier leaders wrote, or returns false on an abort.
+   * With a stale view, this leader could allocate the same memory again, and etcd would not notice.
    */
   async #catchUp(view: ClusterView, fence: Revision, signal: AbortSignal): Promise<boolean> {
     const { clock, log } = this.#options;

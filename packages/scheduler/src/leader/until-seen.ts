@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core';
 
-/** How long a leader waits until its snapshot contains a write. */
+/** The timeout for the leader's snapshot to show one of its own writes. */
 export const catchUpMs = 2_000;
 const seenEveryMs = 5;
 

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core';
 
-/** Starts a pass at a time at which no event would. */
+/** A resettable timer that starts a pass when a deadline is reached. */
 export class WakeTimer {
   readonly #clock: Clock;
   readonly #callback: () => void;
@@ -8,7 +8,7 @@ export class WakeTimer {
   #at: number | null = null;
   #cancel = new AbortController();
 
-  /** @param stopSignal - no call is made after it has aborted */
+  /** @param stopSignal - cancels the timer for good */
   constructor(clock: Clock, callback: () => void, stopSignal: AbortSignal) {
     this.#clock = clock;
     this.#callback = callback;
@@ -16,7 +16,7 @@ export class WakeTimer {
     stopSignal.addEventListener('abort', () => this.#cancel.abort(), { once: true });
   }
 
-  /** @param at - boot-clock ms; replaces the time that was set before. null: never */
+  /** Replaces the deadline, in boot-clock ms. Null cancels it. */
   set(at: number | null): void {
     if (at === this.#at) return;
     this.#cancel.abort();
@@ -27,7 +27,7 @@ export class WakeTimer {
   async #callAt(at: number): Promise<void> {
     this.#cancel = new AbortController();
     const { signal } = this.#cancel;
-    // A sleep may end too early.
+    // Loop, because a sleep may end too early.
     for (let left = at - this.#clock.monotonic(); left > 0 && !signal.aborted;) {
       await this.#clock.sleep(left, signal);
       left = at - this.#clock.monotonic();
@@ -38,7 +38,7 @@ export class WakeTimer {
   }
 }
 
-/** null stands for never. */
+/** Returns the earliest of these deadlines, where null stands for no deadline. */
 export function earliest(times: readonly (number | null)[]): number | null {
   const set = times.filter((time) => time !== null);
   return set.length === 0 ? null : Math.min(...set);

@@ -47,7 +47,10 @@ export async function writeChanges(
   return true;
 }
 
-/** Sets `PlacementChange.whileChange`. @param snapshot - from after `writeChanges` */
+/**
+ * Makes each change conditional on the record of its rolling change being unchanged.
+ * @param snapshot - has to contain the records that this pass has written
+ */
 export function whileChangesStand(
   snapshot: ClusterSnapshot,
   changes: readonly PlacementChange[],

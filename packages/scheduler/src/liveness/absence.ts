@@ -3,14 +3,11 @@ import type { Absences } from '../placement/plan.ts';
 export interface AbsenceInput {
   /** Machines that have assignments but no presence now. */
   readonly absent: ReadonlySet<string>;
-  /**
-   * Absent machines that reported their shutdown. They count as failed at once, whatever the
-   * contact with etcd.
-   */
+  /** Absent machines that reported their shutdown. They count as failed at once. */
   readonly shutDown: ReadonlySet<string>;
-  /** Boot-clock ms. */
+  /** The current time, in boot-clock ms. */
   readonly now: number;
-  /** Since when etcd has had no outage, in boot-clock ms; null: it does not answer now. */
+  /** Since when etcd has had no outage, in boot-clock ms. Null during an outage. */
   readonly contactSince: number | null;
   /**
    * How long etcd has to have answered before an absence counts. During an outage, other machines
@@ -20,8 +17,7 @@ export interface AbsenceInput {
 }
 
 /**
- * Updates which absent machines count as failed, and since when. After an outage of etcd, absences
- * are timed from the start again.
+ * Updates which absent machines count as failed, and since when. An etcd outage resets the times.
  */
 export function updateAbsences(before: Absences, input: AbsenceInput): Absences {
   const { absent, shutDown, now, contactSince, matureMs } = input;

@@ -3,19 +3,14 @@ import type { Brake, ClusterSnapshot, LeaseAge, Loss } from '@muster/core';
 import type { Absences } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 
-/** Failover is never stopped if fewer machines than this are lost. */
+/** The brake never engages if fewer machines than this are lost. */
 const minLost = 3;
 
 /** What `decideBrake` needs to know about the cluster. */
 export interface BrakeInput {
-  /**
-   * Failed machines with units that would be moved, except machines that an operator accepts as
-   * lost.
-   */
+  /** Failed machines with movable units, except those whose loss an operator has accepted. */
   readonly lost: ReadonlySet<string>;
-  /**
-   * Machines that are still absent, and whose failover the brake stopped but does not stop any more.
-   */
+  /** Absent machines that the brake held earlier, and that are no longer in `lost`. */
   readonly accepted: ReadonlySet<string>;
   /** The number of machines that are present. */
   readonly present: number;
@@ -24,8 +19,8 @@ export interface BrakeInput {
 }
 
 /**
- * What happens to the units of failed machines.
- * - `off`: they are moved.
+ * What happens to the units of failed machines:
+ * - `off`: they fail over.
  * - `on`: they stay where they are, because too many machines are absent.
  * - `waits`: they stay until machines with overdue leases have renewed them or are absent as well.
  */
@@ -35,14 +30,14 @@ export type BrakeDecision = 'off' | 'on' | 'waits';
  * The brake stops failover when many machines vanish at once: at least three, and more than are
  * left. Then a broken network is more likely than so many failures. If all of them did fail, the
  * remaining machines could not carry their units.
- * @param suspects - other machines whose lease is overdue or has ended; null: not known
+ * @param suspects - other machines whose lease is overdue or expired; null if unknown
  */
 export function decideBrake(
   { lost, accepted, present }: BrakeInput,
   suspects: ReadonlySet<string> | null,
 ): BrakeDecision {
   if (lost.size === 0) return 'off';
-  // A machine that an operator accepts as lost still counts when the loss of the others is judged.
+  // Accepted losses still count when deciding whether too many machines are gone.
   const gone = lost.size + accepted.size;
   if (isTooMany(gone, present)) return 'on';
   if (suspects === null) return 'waits';
@@ -55,9 +50,9 @@ function isTooMany(lost: number, present: number): boolean {
 }
 
 /**
- * Whether the leases of the other machines have to be checked before units are moved, because
- * failover would be stopped if those machines vanished as well.
- * @param cleared - failed machines that are known to have failed alone
+ * Whether the other machines' leases have to be checked before a failover, because the brake would
+ * engage if those machines vanished too.
+ * @param cleared - failed machines for which the brake has already allowed the failover
  */
 export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>): boolean {
   const { lost, accepted, present, others } = input;
@@ -67,20 +62,16 @@ export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>)
   return isTooMany(gone + others.length, present - others.length);
 }
 
-/**
- * Since when failover could be allowed again (boot-clock ms), and the machines that have been lost
- * all that time.
- */
+/** Since when the brake could be released, in boot-clock ms, and the machines lost since then. */
 export interface ReleaseDelay {
   readonly lost: ReadonlySet<string>;
   readonly since: number;
 }
 
 /**
- * Machines that vanished together come back one by one. After each return, failover stays stopped
- * until the next one could have come. Otherwise the few machines that are still absent would look
- * like a new, smaller loss, and their units would be moved.
- * @param graceMs - the longest time between two returns
+ * Delays the release of the brake by `graceMs` after each machine returns. Machines that vanished
+ * together come back one by one, and the last few would otherwise look like a new, smaller loss
+ * whose units should fail over.
  */
 export function delayRelease(
   before: ReleaseDelay | null,
@@ -144,7 +135,7 @@ export function isOverdue({ leftSeconds, grantedSeconds }: LeaseAge): boolean {
   return leftSeconds < grantedSeconds / 2;
 }
 
-/** The new content of the `brake` record; null: it stays as it is. */
+/** Returns the new content of the `brake` record, or null if it is unchanged. */
 export function brakeRecord(
   snapshot: Pick<ClusterSnapshot, 'brake' | 'losses' | 'machines'>,
   decision: BrakeDecision,
@@ -177,7 +168,7 @@ function releaseReason(
   return parts.length === 0 ? 'nothing is to be held back' : parts.join(', ');
 }
 
-/** Loss records that are over: the machine is present again, or has no assignments any more. */
+/** Returns the obsolete loss records: their machine is back, or has no assignments any more. */
 export function endedLosses({ snapshot, unreadableMachines, assigned }: Model): Loss[] {
   const { losses, machines } = snapshot;
   return [...losses.values()].filter(
@@ -185,7 +176,7 @@ export function endedLosses({ snapshot, unreadableMachines, assigned }: Model): 
   );
 }
 
-/** Absent machines that an operator has forgotten. No assignments to them are kept. */
+/** Returns the absent machines that an operator has forgotten, whose assignments are removed. */
 export function forgottenMachines({ snapshot, absent }: Model): Set<string> {
   const forgotten = [...snapshot.losses.values()].filter((loss) => loss.isForgotten);
   return new Set(forgotten.map(({ machine }) => machine).filter((id) => absent.has(id)));

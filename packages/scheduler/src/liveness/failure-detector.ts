@@ -12,13 +12,13 @@ export interface FailureDetectorOptions {
   readonly clock: Clock;
   readonly log: Log;
   /**
-   * ttl of machine leases. An absence counts only after etcd has answered the leader for longer
-   * than this. After an outage of etcd, healthy machines may be absent as well.
+   * The TTL of machine leases. An absence counts only after etcd has been reachable for longer than
+   * this, because after an outage of etcd healthy machines may be absent too.
    */
   readonly machineTtlMs: number;
 }
 
-/** Added to the ttl, for a renewal that was just sent and for the clock of etcd. */
+/** A margin on top of the lease TTL, for a renewal in flight and for etcd's clock. */
 export const absenceMarginMs = 2_000;
 /** How often overdue leases are checked until they are renewed or have ended. */
 const recheckMs = 500;
@@ -26,13 +26,13 @@ const recheckMs = 500;
 /** Which machines have failed, as far as this leader can tell now. */
 export interface LivenessReport {
   readonly model: Model;
-  /** Boot-clock ms. */
+  /** The time of the report, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed: their units may be moved. */
   readonly absentSince: Absences;
-  /** null: etcd has not answered for long enough to decide. */
+  /** The brake's decision. Null if etcd has not been reachable for long enough to decide. */
   readonly brake: { readonly decision: BrakeDecision; readonly input: BrakeInput } | null;
-  /** When to check again if no record changes before, in boot-clock ms; null: not necessary. */
+  /** When to check again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
@@ -42,16 +42,15 @@ interface Observation extends Omit<LivenessReport, 'brake'> {
 }
 
 /**
- * Decides which absent machines have failed, and whether the brake stops failover. A new leader
- * starts with a new detector.
+ * Decides which absent machines have failed, and whether the brake engages. It lives for one term.
  */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #leaseCheck: LeaseCheck;
   #absentSince: Absences = new Map();
-  /** Failed machines that are known to have failed alone. */
+  /** Failed machines for which the brake has already allowed the failover. */
   #cleared: ReadonlySet<string> = new Set();
-  /** null: failover is not stopped, or has to stay stopped for now. */
+  /** Set only while the brake is on and its release is being delayed. */
   #releaseDelay: ReleaseDelay | null = null;
 
   constructor(options: FailureDetectorOptions) {
@@ -60,9 +59,8 @@ export class FailureDetector {
   }
 
   /**
-   * Checks all machines once. If some have vanished, it may read from etcd whether the leases of
-   * others are overdue.
-   * @param read - reads the cluster as it is now
+   * Checks all machines once. If some have vanished, it may read the others' leases from etcd.
+   * @param read - reads the current model
    * @param decide - is called right after `read`, before the model can change
    */
   async check<T>(read: () => Model, decide: (report: LivenessReport) => T): Promise<T> {
@@ -70,8 +68,7 @@ export class FailureDetector {
     if (!needsLeaseCheck(first.input, this.#cleared)) return decide(this.#decide(first, new Set()));
     const suspects = await this.#leaseCheck.suspects(first.input);
     const second = this.#observe(read());
-    // If more machines have vanished meanwhile, the leases that were read do not tell whether
-    // others will follow.
+    // If more machines have vanished meanwhile, the leases that were read are inconclusive.
     const isNew = [...second.input.lost].some((machine) => !first.input.lost.has(machine));
     return decide(this.#decide(second, isNew ? null : suspects));
   }
@@ -93,8 +90,7 @@ export class FailureDetector {
     });
     this.#absentSince = absentSince;
     const isMature = absentSince.size === absent.size;
-    // Other passes start when a record changes. Here only time has to pass, so a timer starts the
-    // next check.
+    // No record changes when an absence becomes long enough, so a timer has to start the check.
     const wakeAt = isMature ? null : (contactSince ?? now) + matureMs;
     return {
       model,

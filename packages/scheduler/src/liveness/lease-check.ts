@@ -8,24 +8,24 @@ interface LeaseCheckOptions {
   readonly log: Log;
 }
 
-/** So many leases are read together. Round trips are slow while a failover keeps etcd busy. */
+/** The number of leases read at once. Round trips are slow while a failover keeps etcd busy. */
 const batchSize = 128;
 
 /**
- * Finds out whether other machines are about to vanish. etcd answers for one lease at a time, so in
- * a large cluster the check ends when enough machines are known to be alive. All others count as
- * vanishing, and the brake decides as it would after reading them.
+ * Finds out from their leases whether other machines are about to vanish. Each lease needs a
+ * request, so the check stops when enough machines are known to be alive. The unread ones count as
+ * vanishing, which does not change the brake's decision.
  */
 export class LeaseCheck {
   readonly #options: LeaseCheckOptions;
-  /** The last answer for each machine, and when it was asked for, in boot-clock ms. */
+  /** The last known lease age of each machine, and when it was requested, in boot-clock ms. */
   readonly #ages = new Map<string, LeaseAge & { readonly askedAt: number }>();
 
   constructor(options: LeaseCheckOptions) {
     this.#options = options;
   }
 
-  /** Returns the machines whose lease may be overdue or have ended; null: not known. */
+  /** Returns the machines whose lease may be overdue or expired. Null if the read fails. */
   async suspects(input: BrakeInput): Promise<ReadonlySet<string> | null> {
     const { log } = this.#options;
     this.#dropOutdated();
@@ -56,7 +56,7 @@ export class LeaseCheck {
     return suspects;
   }
 
-  /** An answer counts for as long as the lease cannot be overdue, even if it was never renewed. */
+  /** Drops cached lease ages that would be overdue by now if the lease had not been renewed. */
   #dropOutdated(): void {
     const now = this.#options.clock.monotonic();
     for (const [machine, age] of this.#ages) {
@@ -65,7 +65,7 @@ export class LeaseCheck {
     }
   }
 
-  /** @returns the machines whose lease is overdue or has ended */
+  /** Reads the leases of these machines, and returns those that are overdue or expired. */
   async #read(machines: readonly string[]): Promise<string[]> {
     const askedAt = this.#options.clock.monotonic();
     const ages = await this.#options.leases.ages(machines);

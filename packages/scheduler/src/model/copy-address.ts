@@ -7,10 +7,10 @@ import { specOn } from './rolling-units.ts';
 
 export type AddressContent = Omit<Address, 'modRevision'>;
 
-/** What a unit file offers to other machines. Ports may be `autoPort`. */
+/** The ports and routes that a unit file publishes. A port may still be `autoPort`. */
 type Offer = Pick<Address, 'ports' | 'routes'>;
 
-/** Returns null if the copy's file gives it no name or route, or its machine is absent or has no address. */
+/** Computes a copy's address record. Null if it has no name or route, or no reachable machine. */
 export function addressOf(
   model: Model,
   { unit, machine, isLeaving }: Assignment,
@@ -31,7 +31,7 @@ export function addressOf(
   return { unit, machine, ip, hostname, ...reachOf(checked, state, isStopping) };
 }
 
-/** Another number in `Ports=` restarts nothing, so the old port stays until the check has passed. */
+/** A change of `Ports=` restarts nothing, so the stored ports stay until the check passes. */
 function withPortsOf(stored: Offer, { routes }: Offer): Offer {
   const ports = new Map(stored.routes?.map((route) => [routeKey(route), route.port]));
   return {
@@ -41,8 +41,8 @@ function withPortsOf(stored: Offer, { routes }: Offer): Offer {
 }
 
 /**
- * Proxies connect to the very port that an address names, so it has to be that of the file which the
- * copy still runs. Clients of a name choose the port themselves.
+ * Returns the ports and routes of a copy that still runs an older file. Proxies connect to the
+ * exact port in the address, so it must come from that file. Clients of a name choose their port.
  */
 function runningOffer(
   snapshot: ClusterSnapshot,
@@ -65,7 +65,7 @@ function needsPort({ ports, routes = [] }: Offer): boolean {
   return [...ports, ...routes].some(({ port }) => port === autoPort);
 }
 
-/** Returns the part of an address that follows from the copy's state. */
+/** Resolves automatic ports from the copy's state, and derives whether it is up or failing. */
 export function reachOf(
   offer: Offer,
   state: UnitState | null,
@@ -85,7 +85,7 @@ export function reachOf(
   return { ports, isUp, routes: offer.routes.map(resolve), ...(isFailing && { isFailing }) };
 }
 
-/** Whether the copy is up, but the record that sends clients to it is not stored yet. */
+/** Whether the copy is up, but its address record does not say so yet. */
 export function isUnlisted(model: Model, name: string, machine: string): boolean {
   const { assignments, addresses } = model.snapshot;
   const copy = assignments.get(name)?.get(machine);

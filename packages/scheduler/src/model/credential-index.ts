@@ -44,7 +44,7 @@ export class CredentialIndex {
 
 type Copy = Pick<Assignment, 'unit' | 'hash'>;
 
-/** During a rolling change, the copies of one unit can name different credentials. */
+/** Lists the credentials in the file that is assigned to this copy, which may be an old one. */
 export function credentialsOf(contents: Contents, copy: Copy): string[] {
   return namedBy(contents, copy).map(({ name }) => name);
 }
@@ -72,7 +72,7 @@ export function latestCredentialRevision(contents: Contents, copy: Copy): Revisi
   }, 0);
 }
 
-/** Returns the revision of the latest change to the unit or to its credentials; 0: it is gone. */
+/** Returns the revision of the latest change to the unit or its credentials, or 0 if it is gone. */
 export function changeRevision(contents: Contents, name: string): Revision {
   const unit = contents.snapshot.units.get(name);
   if (unit === undefined) return 0;

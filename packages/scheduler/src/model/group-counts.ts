@@ -8,9 +8,9 @@ import type { HostIndex } from './host-index.ts';
 /** How many units of one group each host has. */
 export class GroupCount {
   readonly #byHost = new Map<Host, number>();
-  /** Number of units → number of hosts that have so many. */
+  /** A histogram: for each unit count, the number of hosts that have that count. */
   readonly #machines = new Map<number, number>();
-  /** metadata key → value → units on hosts with that value. Filled on demand. */
+  /** Caches the results of `by`, for each metadata key. */
   readonly #byKey = new Map<string, Map<string, number>>();
 
   get isEmpty(): boolean {
@@ -21,7 +21,7 @@ export class GroupCount {
     return this.#byHost.get(host) ?? 0;
   }
 
-  /** Units by value of a metadata key. Hosts without the key are left out. */
+  /** Counts the units for each value of a metadata key. Hosts without the key are left out. */
   by(key: string): ReadonlyMap<string, number> {
     const known = this.#byKey.get(key);
     if (known !== undefined) return known;
@@ -39,7 +39,7 @@ export class GroupCount {
     this.#byKey.clear();
   }
 
-  /** The smallest number on any host. @param machines - the number of hosts */
+  /** Returns the smallest unit count on any host, given the total number of hosts. */
   minimum(machines: number): number {
     if (this.#byHost.size < machines) return 0;
     let minimum = Infinity;
@@ -82,9 +82,9 @@ const maxPatterns = 4096;
 export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved'> {
   readonly #hosts: ReadonlyMap<string, Host>;
   readonly #placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>;
-  /** By template; null: not counted yet. */
+  /** The counts for each template. Null until they are first needed. */
   #templates: Map<string, GroupCount> | null = null;
-  /** By the joined patterns, least recently used first. */
+  /** The groups by their joined patterns, least recently used first. */
   readonly #patterns = new Map<string, PatternGroup>();
   readonly #index = new GlobIndex<GroupPattern>();
 
@@ -97,10 +97,7 @@ export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved
     this.#placed = placed;
   }
 
-  /**
-   * The instances of a template. If there are none, the result is not kept up to date: call this
-   * again.
-   */
+  /** Counts the instances of a template. An empty result is not kept up to date, so ask again. */
   ofTemplate(template: string): GroupCount {
     if (this.#templates === null) {
       const templates = new Map<string, GroupCount>();
@@ -110,7 +107,7 @@ export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved
     return this.#templates.get(template) ?? new GroupCount();
   }
 
-  /** The units that match at least one of these patterns. */
+  /** Counts the units that match at least one of these patterns. */
   ofPatterns(patterns: readonly string[]): GroupCount {
     const key = patterns.join(' ');
     const known = this.#patterns.get(key);

@@ -15,9 +15,9 @@ type Mismatches = readonly (Refusal & { readonly machine: string })[];
 const maxKinds = 1024;
 
 /**
- * Lookups over all hosts, so that the scheduler does not have to check each host for each unit:
- * where units are, which hosts are the least loaded, and where a unit would have a conflict. Hosts
- * notify it of their changes. It can also undo the changes of a trial.
+ * Indexes all hosts, so that the scheduler need not check each host for each unit: where units are,
+ * which hosts are the least loaded, and where a unit would have a conflict. Hosts notify the index
+ * of their changes, and it can undo those: see `tentatively`.
  */
 export class HostIndex implements HostChanges {
   readonly conflicts = new ConflictIndex(
@@ -29,15 +29,15 @@ export class HostIndex implements HostChanges {
   #order = new LoadOrder([], () => 0);
   readonly #capacity = new CapacityIndex();
   readonly #hostsByUnit = new Map<string, Set<Host>>();
-  /** The names in `#hostsByUnit`; null: not needed yet. */
+  /** A prefix index of the keys of `#hostsByUnit`. Null until it is first needed. */
   #names: NameList | null = null;
-  /** `machineKey` → 1 for the rank of each host that suits such units. Empty: none does. */
+  /** For each `machineKey`, a 1 at the rank of each suitable host. Empty if no host suits. */
   readonly #suitable = new Map<string, Uint8Array>();
-  /** `machineKey` → why no host suits such units. */
+  /** Caches the results of `machineMismatches`, for each `machineKey`. */
   readonly #mismatches = new Map<string, { readonly max: number; readonly hosts: Mismatches }>();
-  /** metadata key → its values on hosts that take new units. */
+  /** Caches the results of `valuesOf`, for each metadata key. */
   readonly #values = new Map<string, ReadonlySet<string>>();
-  /** The results of `minimum`, by `what`. */
+  /** Caches the results of `minimum`. */
   readonly #minimums = new Map<string, number>();
   readonly #byId = new Map<string, Host[]>();
   #undo: (() => void)[] | null = null;
@@ -48,9 +48,9 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Has to be called when one of these hosts, its metadata or the definition of load has changed.
-   * @param schedulable - hosts that take new units, sorted by id
-   * @param hostCount - the number of hosts, including those that take no new units
+   * Has to be called when a schedulable host, its metadata or the definition of load has changed.
+   * @param schedulable - sorted by id
+   * @param hostCount - the number of all hosts, schedulable or not
    */
   setSchedulable(
     schedulable: readonly Host[],
@@ -87,11 +87,10 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Yields hosts that may be able to take the unit, by load and then by id. No host that can take
-   * it is left out, but the caller still has to check each.
+   * Yields the candidate hosts for a unit, by load and then by id. No host that can take the unit
+   * is left out, but the caller still has to check each.
    * @param follows - units that have to be on the host already
-   * @param usedHosts - hosts on which the unit already uses resources, so that cached answers do not
-   *   apply
+   * @param usedHosts - hosts where the unit has an allocation, so that the caches do not apply
    */
   *mayTake(
     unit: UnitSpec,
@@ -108,8 +107,7 @@ export class HostIndex implements HostChanges {
     }
     const suitable = this.#suitableFor(unit);
     if (suitable === null) return;
-    // The index cannot tell the unit itself from other units. If it is placed, it may seem to
-    // conflict.
+    // The index cannot exclude the unit itself, so a placed unit could seem to conflict.
     const isHeld = this.hostsOf(unit.name).size > 0;
     const hasConflict = isHeld ? null : this.conflicts.against(unit, this.#hostCount);
     if (hasConflict === 'everywhere') return;
@@ -136,8 +134,8 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Why no host suits the unit, for the first `max` hosts by id; null: some host does. Units with
-   * the same `machineKey` get the same array.
+   * If no host suits the unit, returns the reasons of the first `max` hosts by id, or else null.
+   * Units with the same `machineKey` get the same array.
    */
   machineMismatches(unit: UnitSpec, max: number): Mismatches | null {
     if (this.#suitableFor(unit) !== null) return null;
@@ -151,15 +149,14 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Why every host lacks resources for a unit that uses none yet, for the first `max` hosts by id.
-   * null: some host has enough, it is not known, or the unit needs ports. Units with the same
+   * If every host is known to lack resources for an unplaced unit, returns the reasons of the first
+   * `max` hosts by id. Returns null otherwise, and for a unit that needs ports. Units with the same
    * `resourceKey` get the same array until something changes.
    */
   resourceShortages(unit: UnitSpec, max: number): Mismatches | null {
     const fullHosts = this.#capacity.fullHostsFor(unit);
     const { resources } = unit.requirements;
-    // Reasons about ports differ between units: a service may use the port of the socket that
-    // starts it.
+    // Port reasons cannot be shared: a service may use the port of the socket that starts it.
     if (fullHosts?.isEverywhere !== true || resources === null || resources.ports.length > 0)
       return null;
     return fullHosts.reasons(max, () =>
@@ -171,7 +168,7 @@ export class HostIndex implements HostChanges {
     );
   }
 
-  /** Sorts by load, then by id. @param hosts - they have to take new units */
+  /** Sorts schedulable hosts by load, then by id. */
   inOrder(hosts: readonly Host[]): readonly Host[] {
     return this.#order.sort(hosts);
   }
@@ -189,9 +186,9 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * The smallest number on any host that takes new units; Infinity: there is no such host.
+   * Returns the minimum of `of` over all schedulable hosts, or Infinity if there are none.
    * @param what - the key under which the result is cached
-   * @param of - may depend on the metadata of the host alone
+   * @param of - must depend only on the metadata of the host
    */
   minimum(what: string, of: (host: Host) => number): number {
     const known = this.#minimums.get(what);
@@ -203,7 +200,7 @@ export class HostIndex implements HostChanges {
     return minimum;
   }
 
-  /** The only hosts that `MachineID=` or `MachineOf=` allow; null: the unit may be on any host. */
+  /** Returns the hosts that `MachineID=` or `MachineOf=` allow. Null if neither restricts them. */
   #onlyHostsFor(machineId: string | null, follows: readonly string[]): readonly Host[] | null {
     if (machineId !== null) return this.#byId.get(machineId) ?? [];
     if (follows.length === 0) return null;
@@ -211,7 +208,7 @@ export class HostIndex implements HostChanges {
     return [...(fewest ?? noHosts)].filter(({ rank }) => rank >= 0);
   }
 
-  /** By rank: 1 if the host suits the unit; null: no host does. */
+  /** Returns an array with a 1 at the rank of each host that suits the unit. Null if none does. */
   #suitableFor(unit: UnitSpec): Uint8Array | null {
     const { machineKey } = unit;
     const known = this.#suitable.get(machineKey);

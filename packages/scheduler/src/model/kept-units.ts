@@ -5,8 +5,8 @@ import { isReleased, keptDifference, lastLaunched, orderedAt } from '@muster/cor
 import type { KeptCopy } from '@muster/core/recovery';
 
 /**
- * Returns why plans leave a unit exactly as it is, because a machine keeps it in another form than the
- * cluster has. null: they do not. A unit that another present machine holds is planned as usual.
+ * Returns why plans leave a unit untouched: since a restore, a machine runs it differently from the
+ * cluster's record. Null otherwise, and also if another present machine holds the unit.
  */
 export function keptReason(snapshot: ClusterSnapshot, name: string): string | null {
   const copy = lastLaunched(snapshot, name);
@@ -15,22 +15,22 @@ export function keptReason(snapshot: ClusterSnapshot, name: string): string | nu
   return `it is kept on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
 }
 
-/** Whether a person has said since the restore that the cluster's record of the unit counts. */
+/** Whether a user has changed or released the unit since the restore, so that its record wins. */
 export function isOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   if (isReleased(snapshot, copy)) return true;
   const unit = snapshot.units.get(copy.unit);
-  // The end of the hold has withdrawn the assignments of units that were destroyed before the backup.
+  // The end of the hold withdrew the assignments of units destroyed before the backup.
   if (unit === undefined) return snapshot.assignments.get(copy.unit)?.has(copy.machine) === true;
   const { acceptedAt } = copy.kept;
   if (unit.modRevision <= acceptedAt) return false;
-  // A rollout that was under way at the backup writes units too, with the origin of its revision.
+  // A rollout that resumes from the backup also writes units, but that is no user's decision.
   const { name = '', revision: number = 0 } = unit.project ?? {};
   const revision = snapshot.projectRevisions.get(name)?.get(number);
   const isOfRollout = revision !== undefined && isDeepStrictEqual(revision.origin, unit.origin);
   return !isOfRollout || orderedAt(snapshot, revision) > acceptedAt;
 }
 
-/** Returns an assignment by which another present machine runs the unit. */
+/** Returns the unit's holder assignment on a present machine other than that of the kept copy. */
 export function otherHolder(
   { assignments, machines }: ClusterSnapshot,
   { unit, machine }: KeptCopy,

@@ -20,21 +20,21 @@ export interface Model extends ConstraintContext {
   readonly schedulable: readonly Host[];
   readonly index: HostIndex;
   /**
-   * Units with a record or file that cannot be read → the problem. Plans leave them exactly as they
-   * are. Those with a `keptReason` are among them.
+   * Maps units with an unreadable record or file, or with a `keptReason`, to the problem. Plans
+   * leave these units untouched.
    */
   readonly unreadableUnits: ReadonlyMap<string, string>;
-  /** Names of units of which a machine keeps a copy since a restore. The unit may not exist. */
+  /** The units with a copy that is kept since a restore. Their records may not exist. */
   readonly kept: ReadonlySet<string>;
   /** Machines that have assignments but no presence record, not even one that cannot be read. */
   readonly absent: ReadonlySet<string>;
   /** Machines whose presence record cannot be read. They are not absent, but take no new units. */
   readonly unreadableMachines: ReadonlySet<string>;
-  /** machine → units that are assigned to it. Absent machines are included. */
+  /** The names of the units assigned to each machine, present or absent. */
   readonly assigned: ReadonlyMap<string, ReadonlySet<string>>;
   /** Units with readable files, by name. */
   readonly specs: ReadonlyMap<string, UnitSpec>;
-  /** Template → its instances. */
+  /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
   readonly groupCounts: GroupCounts;
   /** Which units follow which others by `MachineOf=`. */
@@ -42,17 +42,14 @@ export interface Model extends ConstraintContext {
   /** Which units replace which others by `Replaces=`. */
   readonly replacements: ReplacementGraph;
   /**
-   * Units of which some copies wait for their turn in a rolling change, as the new unit file has
-   * them. `specs` has them as they are until then.
+   * The new specs of units with copies that wait for their turn in a rolling change. `specs` has
+   * the old ones until then.
    */
   readonly pending: ReadonlyMap<string, UnitSpec>;
   readonly credentials: Pick<CredentialIndex, 'outdated' | 'usersOf'>;
-  /** Units for which the next plan may have something to do. */
+  /** The units that the next plan has to look at. It skips all others. */
   readonly unsettled: ReadonlySet<string>;
-  /**
-   * Units with `Reschedule=` that have failed, or are up again while earlier failures are still
-   * stored.
-   */
+  /** Units with `Reschedule=` that have failed, or are up again but still have stored failures. */
   readonly failing: ReadonlySet<string>;
   /** Units with `CheckRestartSec=` that are unhealthy, or were restarted for it. */
   readonly unhealthy: ReadonlySet<string>;

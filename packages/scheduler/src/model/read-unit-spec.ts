@@ -20,10 +20,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 /** Specs by unit name, so that a plan parses only files that have changed. */
 export type UnitSpecCache = Map<string, { readonly hash: string; readonly spec: UnitSpec }>;
 
-/**
- * Reads what the unit needs from the file with `unit.hash`.
- * @returns the problem, as a sentence, if the unit cannot be read
- */
+/** Parses the unit's file into a spec. Returns an error message instead if that fails. */
 export function readUnitSpec(
   unit: Pick<Unit, 'name' | 'hash' | 'createRevision'>,
   { files }: ClusterSnapshot,
@@ -49,16 +46,16 @@ export function readUnitSpec(
 
 type Content = Omit<UnitSpec, 'name' | 'hash' | 'createRevision'>;
 
-/** The latest files that mean the same for many units, by hash. It is cleared when it is full. */
+/** Caches parsed files that do not depend on the unit's name, by hash. Cleared when full. */
 const shared = new Map<string, Content>();
 const maxShared = 256;
 
-/** Parses a file only once for all services whose names make no difference to it. */
+/** Parses a file only once for all services whose name does not affect the result. */
 function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   const { name, hash } = unit;
   const isOrdinary = name.endsWith('.service') && networkNames(name) !== null;
   if (!isOrdinary || text.includes('%')) return parseContent(unit, text);
-  // With `Ports=auto`, an instance avoids the others of its own template.
+  // `Ports=auto` makes an instance avoid its siblings, so the result depends on the template.
   const key = text.includes('auto') ? `${hash} ${templateOf(name)}` : hash;
   const known = shared.get(key);
   if (known !== undefined && !known.requirements.machineOf.includes(name)) return known;

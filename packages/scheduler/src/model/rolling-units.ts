@@ -13,8 +13,8 @@ import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
 
 /**
- * The unit with the file that its copies have at present. During a rolling change this is the old
- * file as long as any of them waits for its turn.
+ * Returns the unit with the hash of the file that its copies have now. During a rolling change,
+ * that is the old file as long as any copy waits for its turn.
  */
 export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
@@ -29,8 +29,8 @@ export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
 }
 
 /**
- * A new `Sticky=yes` holds before the unit has its turn. Otherwise a failover or a drain would start
- * it empty with its old file, and that machine would become its home.
+ * Applies a new `Sticky=yes` before the unit's turn. Otherwise a failover or a drain could start
+ * the unit without data on another machine, which would then become its home.
  */
 export function withStickyOf(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
   const { isSticky, isGlobal } = present.requirements;
@@ -47,8 +47,8 @@ export function isAnyWaiting(unit: Unit, records: ClusterSnapshot): boolean {
 }
 
 /**
- * The assignments that tell which file the unit has: those of present machines that run it, or else
- * any others.
+ * Returns the assignments that show which file the unit has, preferring holders on present
+ * machines.
  */
 function copiesOf(
   { name }: Unit,
@@ -63,8 +63,8 @@ function copiesOf(
 }
 
 /**
- * The unit with the new content that a rolling move gives it; undefined: it keeps the present one. So
- * it does if its change has failed, or if a newer revision is about to change it again.
+ * Returns the new spec that a move would give the unit in a rolling change. Undefined if there is
+ * none, if the change has failed, or if a newer project revision is about to replace it.
  */
 export function renewalOf(
   { snapshot, pending }: Pick<Model, 'snapshot' | 'pending'>,
@@ -76,7 +76,7 @@ export function renewalOf(
   return isSuperseded || holdingFailure(snapshot, unit) !== null ? undefined : next;
 }
 
-/** The unit with the file that this machine has, which may be an older one. */
+/** Returns the spec of the file that is assigned to this machine, which may be an older one. */
 export function specOn(
   { snapshot, specs, pending }: Pick<Model, 'snapshot' | 'specs' | 'pending'>,
   name: string,

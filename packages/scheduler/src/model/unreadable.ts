@@ -1,8 +1,8 @@
 import type { CorruptRecord } from '@muster/core';
 
-/** The units and machines that unreadable records are about. */
+/** The units and machines whose records in etcd cannot be parsed. */
 export interface UnreadableRecords {
-  /** unit → the key of the record and what is wrong with it. */
+  /** Maps each unit to the key of its corrupt record and the parse error. */
   readonly units: ReadonlyMap<string, string>;
   readonly machines: ReadonlySet<string>;
 }

@@ -19,7 +19,7 @@ import {
 } from '../selection/score.ts';
 import type { Score, Scorer } from '../selection/score.ts';
 
-/** The model, and what other units prefer about each unit. The hosts change as units are moved. */
+/** The working state of a rebalance. Its hosts are mutated as moves are simulated. */
 export interface RebalanceState {
   readonly model: Model;
   readonly reversePreferences: ReversePreferences;
@@ -34,17 +34,15 @@ export function createRebalanceState(model: Model): RebalanceState {
   return { model, reversePreferences: new ReversePreferences(model) };
 }
 
-/**
- * A difference in load is worth a move if it is at least 1/20 of the load of the fuller machine.
- */
+/** A move must reduce the load by at least 1/20 of the load of the fuller machine. */
 const minGainDivisor = 20;
 /** Stands for an infinite `Score.spread`, so that sums can be compared. */
 const infiniteSpread = 1e9;
 
 /**
- * Finds a better machine for a group; null: none is worth the move. The hosts are not changed.
- * Scores are the same as for new units, but added up over all units. A move that makes others worse
- * off by as much gains nothing, so every rebalance comes to an end.
+ * Finds a better machine for a group, or null if none is worth the move. Changes no host. Scores
+ * are the same as for new units, but summed over all units. A move that harms others as much as it
+ * helps gains nothing, so every rebalance terminates.
  */
 export function betterPlace(
   state: RebalanceState,
@@ -57,7 +55,7 @@ export function betterPlace(
   return improvement;
 }
 
-/** Whether the move would be such an improvement, and the new machine can take the group. */
+/** Whether this particular move is worthwhile, and the new machine can take the group. */
 export function isBetter(state: RebalanceState, group: MoveGroup, { from, to }: MovePath): boolean {
   removeGroup(state, group, from);
   const { of } = groupScorer(state, group);
@@ -77,7 +75,7 @@ export function move(state: RebalanceState, group: MoveGroup, { from, to }: Move
   addGroup(state, group, to);
 }
 
-/** Whether anything but load matters to one of these units, or to other units about them. */
+/** Whether one of these units has placement preferences, or is the subject of another unit's. */
 export function hasPreferences({ reversePreferences }: RebalanceState, group: MoveGroup): boolean {
   return group.some(
     (unit) => unit.requirements.preferences !== null || reversePreferences.hasAny(unit),
@@ -125,7 +123,7 @@ function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improv
   return { to, gain: gainReason(state, group, { here, there: scorer.of(to) }) };
 }
 
-/** Whether a machine is so much less loaded that a search is worthwhile. */
+/** Whether some machine is so much less loaded that a full search is worthwhile. */
 function isLighterElsewhere(state: RebalanceState, group: MoveGroup, here: Score): boolean {
   const { model } = state;
   const [lightest] = hostsFor({ model }, group);
@@ -149,8 +147,8 @@ function mayTake(model: Model, group: MoveGroup, host: Host): boolean {
 }
 
 /**
- * Scores a host for all units of the group together. The preferences of other units about them are
- * included. The host must not have any unit of the group.
+ * Scores a host for the whole group, including other units' preferences about its members. The host
+ * must not have any unit of the group.
  */
 function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveGroup): Scorer {
   const scorers = group.map((unit) => ({ unit, scorer: scorerFor(model, { unit }) }));
@@ -158,7 +156,7 @@ function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveG
   const costOn = (host: Host): Scorer['optimum'] => {
     const costs = scorers.map(({ unit, scorer }) => {
       const cost = together(scorer.of(host), reversePreferences.cost(unit, host));
-      // The next units are scored as if this one were there.
+      // Place the unit for now, so that the scores of the remaining members take it into account.
       if (unit !== last) addGroup({ model, reversePreferences }, [unit], host);
       return cost;
     });
@@ -187,7 +185,7 @@ function sum(costs: readonly Costs[]): Scorer['optimum'] {
     total.avoidedUnits += avoidedUnits;
     total.spread += spread;
   }
-  // Followers belong to the group, so that none is left behind.
+  // `followers` is 0, because units tied by `MachineOf=` are in the group and move along.
   return { failedOn: -1, existingCopy: 2, unplanned: 0, followers: 0, reboot: 0, ...total };
 }
 
@@ -221,12 +219,12 @@ function isWorthwhile(state: RebalanceState, group: MoveGroup, { here, there }: 
   return before - after >= minGain && isClearlyLess(before, there.host);
 }
 
-/** Whether the host is clearly less loaded than a host with this load. */
+/** Whether the host's load is lower than `load` by the margin that justifies a move. */
 function isClearlyLess(load: number, host: Host): boolean {
   return (load - loadOf(host)) * minGainDivisor >= load;
 }
 
-/** The load of a host if it had these units as well. */
+/** Returns the load that a host would have with these units added. */
 function loadWith(state: RebalanceState, group: MoveGroup, host: Host): number {
   addGroup(state, group, host);
   const load = loadOf(host);
@@ -234,7 +232,7 @@ function loadWith(state: RebalanceState, group: MoveGroup, host: Host): number {
   return load;
 }
 
-/** For people: why the new machine is better. */
+/** Tells users why the new machine is better. */
 function gainReason(state: RebalanceState, group: MoveGroup, { here, there }: Scores): string {
   if (there.disk !== here.disk) return 'a disk is full or read-only there';
   if (there.preference !== here.preference) {
@@ -254,7 +252,7 @@ function gainReason(state: RebalanceState, group: MoveGroup, { here, there }: Sc
   return `${describeLoadWith(state, group, here.host)} there, ${describeLoadWith(state, group, there.host)} here`;
 }
 
-/** For people: how full a host would be if it had these units as well. */
+/** Describes the load that a host would have with these units added. */
 function describeLoadWith(state: RebalanceState, group: MoveGroup, host: Host): string {
   addGroup(state, group, host);
   const { size } = host.placed;

@@ -29,11 +29,11 @@ import { triggeredJobs } from './triggered-jobs.ts';
 import { chosenMachine } from '../constraints/sticky.ts';
 
 /**
- * The decision about units that are to leave their machine:
- * - `goes`: they can go to `to` now.
- * - `waits`: they can go later.
- * - `stays`: no other machine can take them, or they are to stay.
- * - `held`: they could go, but must not be stopped.
+ * The decision about a group of units that should leave its machine:
+ * - `goes`: it can move to `to` now.
+ * - `waits`: it can move later.
+ * - `stays`: no other machine can take it, or it is tied to this one.
+ * - `held`: another machine could take it, but it must not be stopped.
  */
 export type Departure = { readonly group: MoveGroup } & (
   | {
@@ -50,18 +50,18 @@ export type Departure = { readonly group: MoveGroup } & (
 );
 
 interface Leaving {
-  /** Running jobs, proxies and `MaxUnavailable=` do not count. */
+  /** Whether to ignore running jobs, proxies and `MaxUnavailable=`. */
   readonly isForced: boolean;
   readonly budget: Pick<DownBudget, 'refusal' | 'spend'>;
-  /** Units that are between two machines, or that the present plan changes. */
+  /** Units that are already moving, or that the current plan changes. */
   readonly busy: ReadonlySet<string>;
   /** Whether the units may go to this machine. */
   readonly isTarget: (machine: string) => boolean;
 }
 
 /**
- * Decides how these units leave their machine. If they go, the model is changed as if they had
- * gone, and the budget is spent.
+ * Decides whether and where these units move. If they can go now, the move is applied to the model
+ * and charged to the budget.
  */
 export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leaving): Departure {
   const isForSocket = group.some(({ name }) => name.endsWith('.socket'));
@@ -78,7 +78,7 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
     const isStartedAnew = isForSocket || daemons.some((each) => each.unit === unit.name);
     return standingOf(model, unit, { host: from, busy: leaving.busy, isStartedAnew });
   });
-  // The move itself waits for a job that has a trigger, after it has stopped the trigger.
+  // A triggered job does not block here: the move stops the trigger and then waits for the job.
   const obstacle = obstacleOf(
     standings.filter(
       ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === group[i]?.name),
@@ -112,7 +112,7 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
   return { group, type: refusal.isFinal ? 'held' : 'waits', reason };
 }
 
-/** Returns the machine that would get these units if theirs failed; null: there is none. */
+/** Returns the machine to which these units would fail over, or null if there is none. */
 export function takeoverHost(model: Model, group: MoveGroup, from: Host): Host | null {
   for (const { name } of group) removeUnit(from, name);
   const to = findTarget(model, group, { from, isTarget: () => true });
@@ -120,7 +120,7 @@ export function takeoverHost(model: Model, group: MoveGroup, from: Host): Host |
   return to;
 }
 
-/** All units of the host in groups that have to move together. Running services come first. */
+/** Groups the host's units by `MachineOf=`. Groups that can move without downtime come first. */
 export function groupsOn(model: Model, host: Host): MoveGroup[] {
   const seen = new Set<string>();
   const groups: MoveGroup[] = [];
@@ -136,16 +136,16 @@ export function groupsOn(model: Model, host: Host): MoveGroup[] {
 }
 
 /**
- * The unit with all units on this host that it follows or that follow it, directly or through
- * others. Global units do not move, because they are on the other machines already.
+ * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not.
+ * Global units are left out, because they are on the other machines already.
  */
 export function groupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
   return tiedUnits(model, unit, (name) => host.placed.get(name));
 }
 
 /**
- * Like `groupOf`, with the new content of those units that wait for their turn. A unit that only
- * their old `MachineOf=` names stays behind.
+ * Like `groupOf`, but with the new specs of units that wait for their turn. A unit that only an old
+ * `MachineOf=` names is left out.
  */
 export function renewedGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
   const next = (name: string): UnitSpec | undefined =>
@@ -171,16 +171,17 @@ function tiedUnits(
   return [first, ...others];
 }
 
-/** Whether this is new content of a unit that cannot have it on its present machine. */
+/** Whether `unit` is the new spec of a rolling change, and does not fit its current machine. */
 function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
   if (model.pending.get(unit.name) !== unit) return false;
   return (evictionReason(model, unit, host) ?? missingResources(unit, host)) !== null;
 }
 
 /**
+ * The status of a unit that should leave its machine:
  * - `up`: it runs, or still gets requests although it is unhealthy.
  * - `down`: it should run but does not, is unhealthy, or is only loaded.
- * - `job`: it does work that comes to an end.
+ * - `job`: it is doing work that will end.
  * - `finished`: its work is done. Without `Once=yes` it would run again on another machine.
  */
 type Standing =
@@ -197,7 +198,7 @@ function standingOf(
   }: {
     readonly host: Host;
     readonly busy: ReadonlySet<string>;
-    /** A socket or a timer that moves with the unit may start it on the other machine. */
+    /** Whether a socket or timer that moves with the unit can start it on the other machine. */
     readonly isStartedAnew: boolean;
   },
 ): Standing {
@@ -247,11 +248,11 @@ function standingOf(
     return isJob ? { type: 'job', reason: `${name} runs now` } : { type: 'up' };
   }
   if (activity === 'stopped' || activity === 'restarting') return { type: 'down' };
-  // It starts, or it is a oneshot that runs. `deactivating` and others end soon as well.
+  // The unit is starting, stopping, or a running oneshot. All of these states end.
   return { type: 'job', reason: `${name} runs now (${state.activeState})` };
 }
 
-/** Why the group cannot leave now; null: nothing of its own prevents it. */
+/** Returns the most lasting reason among the units not to move now, or null if there is none. */
 function obstacleOf(
   standings: readonly Standing[],
   isForced: boolean,
@@ -294,7 +295,7 @@ function isService(name: string): boolean {
   return name.endsWith('.service');
 }
 
-/** The best other machine that takes the whole group; null: there is none. */
+/** Returns the best other machine that takes the whole group, or null. */
 export function findTarget(
   model: Model,
   group: MoveGroup,
@@ -322,7 +323,7 @@ function machinesToReboot({ snapshot }: Model): ReadonlySet<string> {
   return ids;
 }
 
-/** Whether another machine may soon take units: musterd was stopped there, or units still end. */
+/** Whether room may soon appear, because a stopped musterd returns or terminating units stop. */
 function mayFindTarget(model: Model, from: Host): boolean {
   const { hosts, snapshot } = model;
   return [...hosts.values()].some((host) => {

@@ -25,27 +25,27 @@ import { proxyCopyRefusal, routedCopyRefusal } from './entry-machines.ts';
 /** Why units may not go down now. */
 export interface BudgetRefusal {
   readonly reason: string;
-  /** `MaxUnavailable=0`: waiting does not help. */
+  /** Whether waiting cannot help, as with `MaxUnavailable=0`. */
   readonly isFinal: boolean;
 }
 
 interface Group {
   readonly size: number;
-  /** Its units, or the keys of its copies, that are down or about to be stopped. */
+  /** The unit names, or the copy keys of a global unit, that are down or about to be stopped. */
   readonly down: Set<string>;
 }
 
-/** The instances of a template, in two parts. Those that are not launched may be left out. */
+/** The instances of a template, split to save work. Those that are not launched may be missing. */
 export interface Instances {
-  /** These are known to be launched, and `isUp` holds for them. */
+  /** The instances that are known to be launched and up. */
   readonly up: ReadonlySet<string>;
-  /** These have to be judged. */
+  /** The instances whose state still has to be checked. */
   readonly others: Iterable<string>;
 }
 
 const none: ReadonlySet<string> = new Set();
 
-/** A group as one machine sees it: how many of it run there, and which others are down. */
+/** A group's size, how many members run on one machine, and which others are down. */
 interface Around {
   readonly size: number;
   readonly here: number;
@@ -53,9 +53,9 @@ interface Around {
 }
 
 /**
- * Answers whether units may go down now, by `MaxUnavailable=`. Every unit of the group that is down
- * counts, whatever the reason. The group is all launched instances of a template, or the unit
- * alone. A global unit is changed copy by copy, and its copies are then the group.
+ * Enforces `MaxUnavailable=`, like a disruption budget in Kubernetes. Every member of a group that
+ * is down counts, whatever the reason. A group is all launched instances of a template, all copies
+ * of a global unit, or a single unit.
  */
 export class DownBudget {
   readonly #model: Model;
@@ -64,8 +64,8 @@ export class DownBudget {
   readonly #groups = new Map<string, Group>();
 
   /**
-   * @param stopping - units, or keys of copies, that count as down although they may be up
-   * @param instancesOf - may name instances that are known to be up, which are then not judged
+   * @param stopping - unit names or copy keys that count as down although they may be up
+   * @param instancesOf - may name instances that are known to be up, which saves checking them
    */
   constructor(
     model: Model,
@@ -80,12 +80,12 @@ export class DownBudget {
     this.#stopping = stopping;
   }
 
-  /** null: the unit may be stopped. A unit that is down already may always be. */
+  /** Returns why the unit may not be stopped, or null. A unit that is down is never refused. */
   refusal({ name, requirements }: UnitSpec): BudgetRefusal | null {
     const { size, down } = this.#groupOf(name);
     const { maxUnavailable } = requirements.availability;
     const allowed = unitsThatMayBeDown(maxUnavailable, size);
-    // A oneshot that has finished is not needed now, but a faulty file should not reach all at once.
+    // Allow one idle oneshot at a time, so that a faulty file does not reach all of them at once.
     const most = isRunningAnywhere(this.#model, name) ? allowed : Math.max(1, allowed);
     if (isDownEverywhere(this.#model, name)) return null;
     if (down.has(name)) return { reason: `${name} is being changed`, isFinal: false };
@@ -98,8 +98,8 @@ export class DownBudget {
   }
 
   /**
-   * Says why a unit that stays on a machine may not go down with it. Without `MaxUnavailable=`, all
-   * of its group on that machine may, unless another instance is down.
+   * Returns why a unit that stays on a machine may not go down for its reboot, or null. Without
+   * `MaxUnavailable=`, all instances on that machine may go down, unless another one is down.
    * @param leaving - units that will have left the machine by then
    */
   rebootRefusal(unit: UnitSpec, machine: string, leaving: ReadonlySet<string>): string | null {
@@ -147,7 +147,7 @@ export class DownBudget {
     };
   }
 
-  /** The units of this unit's group that count as down. */
+  /** Returns the members of this unit's group that count as down. */
   downWith(name: string): ReadonlySet<string> {
     return this.#groupOf(name).down;
   }
@@ -162,12 +162,12 @@ export class DownBudget {
     this.#groupOf(name).down.add(name);
   }
 
-  /** Does not count the unit as down. */
+  /** Stops counting the unit as down. */
   spare(name: string): void {
     this.#groupOf(name).down.delete(name);
   }
 
-  /** Counts a copy of a global unit as down from now on. @returns false: it may not go down */
+  /** Counts a copy of a global unit as down, or returns false if the budget does not allow that. */
   spendCopy({ name, requirements }: UnitSpec, machine: string): boolean {
     const { size, down } = this.#copiesOf(name);
     if (isDownOn(this.#model, name, machine)) return true;
@@ -181,7 +181,7 @@ export class DownBudget {
     return this.#copiesOf(name).down.size > 0;
   }
 
-  /** Copies on machines without an agent get no turn, and so do not hold the others up. */
+  /** Omits copies on machines without an agent, which get no turn and must not block others. */
   #copiesOf(name: string): Group {
     const known = this.#groups.get(copyKey(name, null));
     if (known !== undefined) return known;
@@ -214,18 +214,18 @@ export class DownBudget {
   }
 }
 
-/** Judges units one by one, so that none has to wait for another one of them. */
+/** Returns a view of the budget that is never charged, so that each unit is checked on its own. */
 export function unspent(budget: DownBudget): Pick<DownBudget, 'refusal' | 'spend'> {
   return { refusal: (unit) => budget.refusal(unit), spend: () => undefined };
 }
 
-/** The option as a unit file has it, for messages. */
+/** Formats `MaxUnavailable=` as it appears in a unit file, for messages. */
 export function limitOf({ availability }: UnitSpec['requirements']): string {
   const { amount, isPercent } = availability.maxUnavailable;
   return `MaxUnavailable=${amount}${isPercent ? '%' : ''}`;
 }
 
-/** Whether the unit is certainly down or unhealthy, so that stopping it takes down none that is up. */
+/** Whether every copy is certainly down or unhealthy, so that stopping the unit costs nothing. */
 function isDownEverywhere(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.assignments.get(name)?.keys() ?? [])];
   return machines.every(
@@ -237,8 +237,8 @@ function isDownEverywhere(model: Model, name: string): boolean {
 }
 
 /**
- * Whether the machine has reported that the unit is down, after it carried out its assignment. A
- * unit that is starting may be a oneshot at work.
+ * Whether the machine reports the unit as down under its current assignment. A unit that is
+ * starting does not count, because it may be a running oneshot.
  */
 export function isDownOn(model: Model, name: string, machine: string): boolean {
   const state = answeringState(model, name, machine);
@@ -248,7 +248,7 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
   return isDown(state) || activityOf(state) === 'restarting';
 }
 
-/** Whether any copy of the unit runs, or is at rest. */
+/** Whether any copy of the unit counts as up for `MaxUnavailable=`. */
 export function isUp(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
   return machines.some(
@@ -257,7 +257,7 @@ export function isUp(model: Model, name: string): boolean {
   );
 }
 
-/** Until the copy is in its name, another one would not wait for its clients to come here. */
+/** Whether the unit drains its clients, and this copy's address is not published yet. */
 function awaitsClients(model: Model, name: string, machine: string): boolean {
   const drains = model.specs.get(name)?.requirements.replacement.drainMs != null;
   return drains && isUnlisted(model, name, machine);
@@ -268,7 +268,7 @@ function isRunningAnywhere(model: Model, name: string): boolean {
   return machines.some((id) => isRunning(model, name, id));
 }
 
-/** Whether the leader is about to have the unit restarted there, because a user has changed it. */
+/** Whether a user has changed the unit, so that this copy is about to be restarted. */
 function hasToRestart({ snapshot }: Model, name: string, machine: string): boolean {
   const unit = snapshot.units.get(name);
   const stored = snapshot.assignments.get(name)?.get(machine);
@@ -278,10 +278,7 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
   return stored.hash !== unit.hash || stored.restarts < countersFor(unit, machine).restarts;
 }
 
-/**
- * Whether the unit runs on this machine, or is at rest there. A machine that may reboot
- * can be down at any moment.
- */
+/** Whether the copy runs or is down for a good reason, and its machine is not about to reboot. */
 export function isUpOn(model: Model, name: string, machine: string): boolean {
   if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return false;
   return isRunning(model, name, machine) || isAtRest(model, name, machine);

@@ -3,7 +3,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
-/** Says where a proxy serves with tables that nobody can change; null: nowhere. */
+/** Returns a message if a proxy runs where musterd is stopped, so that its routes are frozen. */
 export function frozenProxy(model: Model): string | null {
   const { hosts, schedulable, snapshot } = model;
   if (snapshot.routes.size === 0 || schedulable.length === hosts.size) return null;
@@ -21,15 +21,15 @@ export function frozenProxy(model: Model): string | null {
   return `musterd was stopped on the entry machine ${first}, whose proxy learns of no change until it is started`;
 }
 
-/** Says why a planned stop of this copy would fail requests to its routes; null: it would not. */
+/** Returns why stopping this copy now would fail requests to its routes, or else null. */
 export function routedCopyRefusal(model: Model, name: string, machine: string): string | null {
   const isRouted = model.snapshot.addresses.get(name)?.get(machine)?.routes !== undefined;
   return isRouted && isServing(presentState(model, name, machine)) ? frozenProxy(model) : null;
 }
 
 /**
- * Says why this copy of the proxy has to stay up; null: it need not, or the unit is another one. The
- * last of several stays whatever `MaxUnavailable=` says.
+ * Returns why this copy of the proxy unit has to stay up, or null, also for any other unit. The
+ * last of several copies stays up regardless of `MaxUnavailable=`.
  * @param isStopping - whether the copy on a machine counts as down although it may be up
  */
 export function proxyCopyRefusal(
@@ -43,7 +43,7 @@ export function proxyCopyRefusal(
   const others = [...(assignments.get(name)?.values() ?? [])]
     .filter((copy) => copy.machine !== machine && isHolder(copy))
     .map((copy) => copy.machine);
-  // While a machine is checked, load balancers have the time to notice that it is back.
+  // A machine counts as down during its post-reboot check, so that load balancers can notice it.
   const rebooted = others.sort().filter((id) => {
     const task = maintenance.get(id)?.task;
     return (

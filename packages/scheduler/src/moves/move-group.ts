@@ -7,15 +7,12 @@ import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
 
-/**
- * Units on one machine that have to move together, because they follow each other. At least one,
- * sorted by name.
- */
+/** Units on one machine that have to move together because of `MachineOf=`, sorted by name. */
 export type MoveGroup = readonly [UnitSpec, ...UnitSpec[]];
 
 /**
- * The unit with all units on this host that it follows or that follow it, directly or through
- * others; null: one of them cannot be moved now.
+ * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not. Null
+ * if a rebalance may not move one of them now.
  */
 export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
   const names = new Set([unit.name]);
@@ -36,9 +33,8 @@ export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup
 }
 
 /**
- * Whether `MaxUnavailable=` lets the group move to a better place now. That matters only if running
- * units have to be stopped for it.
- * @param budget - for many groups the same one, because it counts each template only once
+ * Whether `MaxUnavailable=` lets a rebalance move the group now. It limits only `stop-first` moves.
+ * @param budget - should be shared between groups, because it counts each template only once
  */
 export function mayMoveNow(
   model: Pick<Model, 'snapshot'>,
@@ -53,8 +49,8 @@ export function mayMoveNow(
 }
 
 /**
- * Whether the unit is up and loses nothing by a move. A unit that has finished would run again. A
- * unit that is already between two machines is left alone.
+ * Whether a rebalance may move the unit. Finished units are excluded, because they would run again,
+ * and so are units that are already between two machines.
  */
 function mayBeMoved(model: Model, name: string): boolean {
   const { specs, unsettled, failing, snapshot } = model;
@@ -79,8 +75,8 @@ function holderOf({ snapshot }: Model, name: string): string | null {
 }
 
 /**
- * Services may run twice for a moment, unless they have `OnPartition=stop` or `Sticky=yes`. All
- * other units are stopped before they move.
+ * Chooses whether the new copy starts before the old one stops. Only services without
+ * `OnPartition=stop` and `Sticky=yes` may run twice for a moment.
  */
 export function orderFor(group: MoveGroup): MoveOrder {
   const mayOverlap = group.every(({ name, requirements }) => {
@@ -90,14 +86,14 @@ export function orderFor(group: MoveGroup): MoveOrder {
   return mayOverlap ? 'successor-first' : 'stop-first';
 }
 
-/** Notes in a move how its units are on their old machine when it is decided. */
+/** Returns the fields of a new move that record its units' revisions, and which units are down. */
 export function startOfMove(
   model: Model,
   { units, from }: Pick<PlannedMove, 'units' | 'from'>,
 ): Pick<RequestedMove, 'revisions' | 'down'> {
   const copyOf = (unit: string) => model.snapshot.assignments.get(unit)?.get(from);
   const revisions = units.map((unit) => copyOf(unit)?.modRevision ?? 0);
-  // A unit that an earlier attempt has taken down still has to come up.
+  // A unit that an earlier attempt took down does not count as down: it still has to come up.
   const down = units.filter(
     (unit) => !isActive(presentState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
   );

@@ -34,7 +34,7 @@ import { mayPassSoon } from './unhealthy-successor.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
-/** Continues the moves that are stored. It has to run before their units are decided. */
+/** Advances the stored moves by one step. It has to run before their units are placed. */
 export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedMoves'> {
   const { model } = plan;
   const rebalance = model.snapshot.rebalance?.moves ?? [];
@@ -55,14 +55,13 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
 }
 
 /**
- * The progress of one unit of a move.
+ * The progress of one unit of a move:
  * - `waits`: it has not been moved yet.
  * - `leaves`: it has lost its old machine and is not assigned to the new one yet.
  * - `arrives`: it is assigned to the new machine, but is not up there yet, or still runs elsewhere.
  * - `failed`: it does not run on the new machine, or is flapping there.
  * - `there`: it is up on the new machine and nowhere else.
- * - `gone`: it should not run any more, or was placed elsewhere. The move has nothing to do with
- *   it.
+ * - `gone`: it should not run any more, or was placed elsewhere, so the move ignores it.
  */
 type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 
@@ -90,14 +89,14 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   if (failed !== undefined) {
     const reason = failurePhrase(model, failed, move.to);
     const isReverted = revertMove(plan, move, { reason, except: at('gone') });
-    // A shutdown says nothing about the change, so the unit gets another turn.
+    // A shutdown of the new machine is not the change's fault, so the unit gets another turn.
     const isShutDown = model.snapshot.machines.get(move.to)?.isShuttingDown === true;
     if (isReverted && isShutDown && isRolling(move)) return { type: 'void' };
     return { type: 'fails', reason, isReverted };
   }
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
-    // The others would go without a unit that has changed, and `MachineOf=` would then stop one.
+    // Cancel the move if a changed unit would stay behind, or `MachineOf=` would stop a unit.
     const staysBehind = at('gone').some((unit) => isHeldOn(model, unit, move.from));
     if (isUntouched && staysBehind) return { type: 'void' };
     const progress = tryToBegin(plan, move, { names: at('waits'), isUntouched, budget });
@@ -106,8 +105,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
-  // `filter` calls `isProven` for every unit, because the first call begins to measure how long the
-  // unit is up.
+  // Use `filter`, not `some`: the first call of `isProven` for each unit starts its timer.
   if (active.filter((unit) => !isProven(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
   }
@@ -115,7 +113,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   return { type: 'moves' };
 }
 
-/** The state of a failed copy is gone after the move, so this keeps what its check has found. */
+/** Describes a failure with the health check's result, since the copy's state will be deleted. */
 function failurePhrase(model: Model, unit: string, machine: string): string {
   const state = presentState(model, unit, machine);
   const isUnhealthy = state !== null && checkStatusOn(model, unit, machine) === 'failing';
@@ -124,8 +122,8 @@ function failurePhrase(model: Model, unit: string, machine: string): string {
 }
 
 /**
+ * Starts the move, or prepares it. Returns null if it is dropped, which resumes paused triggers.
  * @param names - the units of the move that are still on their old machine
- * @returns null: they do not move, and their triggers run again
  */
 function tryToBegin(
   plan: PlanState,
@@ -144,7 +142,7 @@ function tryToBegin(
   const preparing = isUntouched && !isPaused ? prepareSuccessors(plan, move, names) : null;
   if (preparing !== null) return preparing;
   const refusal = isExempt(plan, move) ? null : stopRefusal(plan, unpaused, { move, budget });
-  // Triggers do not stay stopped for an obstacle that may last.
+  // Do not keep triggers paused while waiting for a blocker that may last long.
   if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
   const route = routeOf(plan, move, names);
   if (route === null) return null;
@@ -202,7 +200,7 @@ function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assign
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */
 function isExempt({ model }: PlanState, move: StartedMove): boolean {
-  // A rebalance has considered it when it chose the move.
+  // A rebalance has already checked the limit when it chose the move.
   if (!('asker' in move)) return true;
   const { asker, failedOn } = move as RequestedMove;
   if (asker.type === 'rolling') return false;
@@ -211,10 +209,7 @@ function isExempt({ model }: PlanState, move: StartedMove): boolean {
   return model.snapshot.maintenance.get(asker.machine)?.task?.isForced === true;
 }
 
-/**
- * Why the units may not be stopped now; null: they may. Others may have gone down since the move
- * was decided.
- */
+/** Checks `MaxUnavailable=` again, as other units may have gone down since the move was decided. */
 function stopRefusal(
   { model }: PlanState,
   names: readonly string[],
@@ -237,11 +232,11 @@ interface Route {
   readonly from: Host;
   readonly to: Host;
   readonly units: readonly UnitSpec[];
-  /** The same units, with the content that they get on the new machine. */
+  /** The specs that the units have on the new machine, which are newer in a rolling change. */
   readonly arriving: readonly UnitSpec[];
 }
 
-/** @returns null: the move is not possible any more */
+/** Resolves the hosts and units of a move. Returns null if the move is no longer possible. */
 function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): Route | null {
   const { hosts } = plan.model;
   const [from, to] = [hosts.get(move.from), hosts.get(move.to)];
@@ -268,12 +263,12 @@ function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }
   }
 }
 
-/** Whether the units get their new content by the move. */
+/** Whether the move is part of a rolling change, and so gives its units their new file. */
 function isRolling(move: StartedMove): move is RequestedMove {
   return 'asker' in move && (move as RequestedMove).asker.type === 'rolling';
 }
 
-/** Whether the move belongs to a rolling change that no other change has followed. */
+/** Whether the move belongs to the units' latest rolling change, not to a superseded one. */
 export function isForPresentChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
   return units.some((unit) => changeRevision(model, unit) === asker.unitRevision);
@@ -283,16 +278,16 @@ function isWanted({ snapshot }: Model, name: string): boolean {
   return (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
 }
 
-/** Whether the unit is to stay on the machine, as far as its own records say. */
+/** Whether the unit is wanted, and has a holder assignment on this machine. */
 function isHeldOn(model: Model, name: string, machine: string): boolean {
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
   return isWanted(model, name) && assignment !== undefined && isHolder(assignment);
 }
 
 /**
- * Whether the unit follows others, and one of its group or of their global peers was unloaded or
- * destroyed. It may then never get a machine, so the move must not wait for it. If its own peer is
- * still there, it follows that.
+ * Whether the unit has `MachineOf=`, and a member or named peer of its group was unloaded or
+ * destroyed. The unit may then never be placed, so the move must not wait for it. If its own peer
+ * still exists, normal placement takes it there.
  */
 function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]): boolean {
   const peersOf = (unit: string): readonly string[] =>
@@ -306,7 +301,7 @@ function isOnlyThere({ model }: PlanState, name: string): boolean {
   return presentAssignments(model, name).length === 1;
 }
 
-/** Leaves out successors, and old copies on absent machines. They change nothing for a move. */
+/** Returns the unit's assignments without successors and released copies on absent machines. */
 export function presentAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return stored.filter(
@@ -314,7 +309,7 @@ export function presentAssignments({ snapshot, hosts }: Model, name: string): As
   );
 }
 
-/** The new place of a unit, besides old copies that may still run on absent machines. */
+/** Returns the unit's new placement, plus its released copies on absent machines. */
 function withAbsentCopies(
   { model: { snapshot, hosts } }: PlanState,
   name: string,
@@ -325,7 +320,7 @@ function withAbsentCopies(
   return new Map([...absent, place].map((each) => [each.machine, each]));
 }
 
-/** If the unit runs, its old copy becomes a released one. */
+/** Makes the new machine the holder. The old copy of a launched unit stays as a released one. */
 function handOver(
   plan: PlanState,
   { to, reason }: StartedMove,
@@ -357,7 +352,7 @@ function reserveTarget(plan: PlanState, move: StartedMove, names: readonly strin
 
 /**
  * Makes the released copies on the old machine the holders again, for all units of the move.
- * @returns false: a copy does not run any more, or may not stay there; nothing was changed
+ * Changes nothing and returns false if one of them has stopped or may not stay there.
  */
 function revertMove(
   plan: PlanState,

@@ -6,10 +6,10 @@ import { specOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import type { MoveStage, MoveState } from '../placement/plan.ts';
 
-/** All moves share one record, which is written whenever one of them begins or ends. */
+/** Bounds the size of the `moves` record, which is rewritten whenever a move begins or ends. */
 const maxMovingUnits = 250;
 
-/** Adds the stage to a move of a drain whose new copies are up beside the old ones. */
+/** Adds the warm-up stage to a drain's move whose new copies are up beside the old ones. */
 export function withStage(
   { model, upTimer }: PlanState,
   state: MoveState<RequestedMove>,
@@ -27,11 +27,11 @@ export function withStage(
 }
 
 /**
- * Counts the moves under way, and says whether another may begin. At most `maxMoves` start their
- * copies at a time, and no machine has more than that which start or warm up.
+ * Limits the concurrency of moves. At most `maxMoves` start their copies at a time, and no machine
+ * has more than that many which are starting or warming up.
  */
 export class MoveSlots {
-  /** machine → the moves to it that are not warm */
+  /** For each machine, the number of moves to it that are not warm yet. */
   readonly #arriving = new Map<string, number>();
   #moves = 0;
   #units = 0;
@@ -45,13 +45,13 @@ export class MoveSlots {
     if (stage !== 'warm') this.#arriving.set(move.to, (this.#arriving.get(move.to) ?? 0) + 1);
   }
 
-  /** Counts a move that has failed and waits for its next attempt. It loads no machine. */
+  /** Counts a failed move that waits for its retry. It puts no load on any machine. */
   postpone(): void {
     this.#moves += 1;
     this.noteFailure();
   }
 
-  /** After a failure every move counts in full, so that a bad machine gets few further units. */
+  /** After a failure, no slot is freed early, so that a bad machine gets few further units. */
   noteFailure(): void {
     this.#hasFailure = true;
   }
@@ -61,7 +61,7 @@ export class MoveSlots {
     return Math.max(this.#starting, ...this.#arriving.values()) < maxMoves;
   }
 
-  /** Whether a further group of units may begin to move. */
+  /** Whether there is a slot for another move. */
   isFree(): boolean {
     if (this.#moves < maxMoves) return true;
     return !this.#hasFailure && this.#units < maxMovingUnits && this.mayStart();

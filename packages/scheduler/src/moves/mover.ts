@@ -15,21 +15,21 @@ import { startOfMove } from './move-group.ts';
 
 /** Records that have to be written before the plan. */
 export interface MoverStep {
-  /** The new `moves` record; null: it stays as it is. */
+  /** The new content of the `moves` record. Null if it is unchanged. */
   readonly moves: readonly RequestedMove[] | null;
-  /** Records of machines that have changed. */
+  /** The maintenance records that have changed. */
   readonly maintenance: readonly Maintenance[];
 }
 
 type MadePlan = Pick<Plan, 'requestedMoves' | 'changes' | 'rolling'>;
 
-/** The number of machines on which a unit is tried, if it does not run on the first ones. */
+/** The most machines on which a move is tried before it fails for good. */
 const maxAttempts = 3;
 
 /**
- * Decides which moves begin next for drained machines and rolling changes, and what follows after
- * moves that have failed. Pure: all that it knows is stored, so that any leader goes on with it.
- * @param model - as it is stored; it is not changed
+ * Decides which moves begin next for drains and rolling changes, and retries failed moves. It
+ * depends only on stored records, so any leader can continue.
+ * @param model - the stored cluster, which is not changed
  * @param plan - made from that model
  * @param at - ms since the epoch
  */
@@ -52,17 +52,17 @@ function hasDraining(records: Iterable<Maintenance>): boolean {
   return false;
 }
 
-/** One step. */
+/** Holds the working state of one call of `nextMoves`. */
 class Mover {
   readonly #model: Model;
   readonly #plan: MadePlan;
   readonly #at: number;
   readonly #moves: RequestedMove[] = [];
-  /** Units that no new move may have. */
+  /** Units that are already moving or changing, and so cannot join a new move. */
   readonly #busy: Set<string>;
   readonly #budget: DownBudget;
   readonly #slots = new MoveSlots();
-  /** machine → units that did not run anywhere → why */
+  /** For each drained machine, the units that failed on all targets, with the reason. */
   readonly #failed = new Map<string, Map<string, string>>();
 
   constructor(model: Model, plan: MadePlan, at: number) {
@@ -104,15 +104,15 @@ class Mover {
     return { moves: isSame ? null : this.#moves, maintenance };
   }
 
-  /** A failed rolling change is remembered until the unit changes again. */
+  /** Whether to keep a failed move of a rolling change. It stays until the unit changes again. */
   #isKept(move: RequestedMove): boolean {
     return move.isOver === true && isForPresentChange(this.#model, move);
   }
 
-  /** Keeps a move that is under way, and tries another machine after one that has failed. */
+  /** Keeps a move that is in progress, and retries a failed one on another machine. */
   #continue({ move, progress }: MoveState<RequestedMove>): void {
     const { failure: before, ...rest } = move;
-    // A unit that has failed may still come up.
+    // An earlier failure counts only if the move is now void, since the unit may still come up.
     const isBack = progress.type === 'void' ? before : undefined;
     const failure = progress.type === 'fails' ? progress.reason : isBack;
     if (failure !== undefined || move.failedOn.length > 0) this.#slots.noteFailure();
@@ -120,7 +120,7 @@ class Mover {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
     }
-    // A failure says nothing about a later change, which may need no move at all.
+    // Do not retry for a superseded rolling change: the newer one may need no move at all.
     const isOutdated = move.asker.type === 'rolling' && !isForPresentChange(this.#model, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
@@ -132,16 +132,16 @@ class Mover {
     const from = this.#holderOf(unit);
     const spec = from?.placed.get(unit);
     if (from === undefined || spec === undefined || wasDown === true) return;
-    // The plan's own changes of these units come first.
+    // Wait until the plan's own changes to these units are written.
     if (units.some((name) => this.#busy.has(name))) return this.#postpone(ended);
     if (asker.type === 'user') return this.#goBack(ended, from);
     const isRolling = asker.type === 'rolling';
     const drained = isRolling ? null : asker.machine;
     if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
-    // More moves can fail together than may start together. Their old copies run on meanwhile.
+    // More moves can fail at once than may start at once. Their old copies run on meanwhile.
     if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
     const group = this.#groupOf(spec, from, isRolling);
-    // With a check, the first failure fails the change, as it does in a restart in place.
+    // With a health check, the first failure fails the rolling change, as it does in place.
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
       !isFinal && failedOn.length < maxAttempts
@@ -156,7 +156,7 @@ class Mover {
       this.#begin(departure, from, { asker, failedOn, reason: failure });
       return;
     }
-    // The machine has not reported yet that the units are back there.
+    // A second assignment means that the units are not fully back on the old machine yet.
     const isBetween = units.some((name) => presentAssignments(this.#model, name).length > 1);
     if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
@@ -168,7 +168,7 @@ class Mover {
     this.#slots.postpone();
   }
 
-  /** A failure on a machine that has an update stops that update, even if the next machine works. */
+  /** Whether the target's OS update may have caused the failure, which then halts the update. */
   #mayBlameUpdate(drained: string, target: string): boolean {
     const { maintenance, machines } = this.#model.snapshot;
     const task = maintenance.get(drained)?.task;
@@ -185,7 +185,7 @@ class Mover {
     for (const name of units) failed.set(name, failure);
   }
 
-  /** Moves a unit that is not to be down to another machine, where it gets its new content. */
+  /** Starts a move for a unit that has to get its rolling change on another machine. */
   #renew(name: string): void {
     const from = this.#holderOf(name);
     const spec = from?.placed.get(name);
@@ -204,19 +204,19 @@ class Mover {
     this.#begin(departure, from, { asker, failedOn: [], reason: 'it gets its new content there' });
   }
 
-  /** @param isRolling - whether the units get their new content by the move */
+  /** @param isRolling - whether the move gives the units their new files */
   #groupOf(unit: UnitSpec, host: Host, isRolling: boolean): MoveGroup {
     return (isRolling ? renewedGroupOf : groupOf)(this.#model, unit, host);
   }
 
-  /** A user chose the machine. If the unit does not run there, it goes back to where it ran. */
+  /** Moves a unit back to its old machine after it failed on the one that a user chose. */
   #goBack({ asker, units, from, to, failure, failedOn }: RequestedMove, now: Host): void {
     if (now.id !== to || failedOn.length > 0) return;
     const move = { units, from: to, to: from, order: 'stop-first' as const };
     this.#add({ ...move, reason: failure ?? '', asker, failedOn: [to] });
   }
 
-  /** @returns the record if it has changed */
+  /** Advances the drain of one machine. Returns its maintenance record if that has changed. */
   #drain(record: Maintenance): Maintenance | null {
     const { machine, task } = record;
     if (task === undefined) return null;
@@ -224,16 +224,16 @@ class Mover {
     const failed = { ...task.failed, ...Object.fromEntries(added ?? []) };
     const next = added === undefined ? task : { ...task, failed };
     const isDrained = task.state === 'draining' && !this.#hasMore(machine, next);
-    // The next step of a reboot has further conditions: see `reboots/steps.ts`.
+    // Only a plain drain ends here. For a reboot, `reboots/steps.ts` decides the next state.
     if (isDrained && next.type === 'drain')
       return { ...record, task: { ...next, state: 'drained', since: this.#at } };
     return added === undefined ? null : { ...record, task: next };
   }
 
-  /** Begins moves from a machine. @returns false: nothing is left that can go */
+  /** Starts moves off a machine. Returns false if nothing is left there that could move. */
   #hasMore(machine: string, task: MachineTask): boolean {
     const host = this.#model.hosts.get(machine);
-    // Its units fail over, or nobody could stop them there now.
+    // The machine is absent or has no agent, so nothing can be stopped there now.
     if (host === undefined || host.rank < 0) return true;
     let hasMore = this.#moves.some(({ asker, from, isOver }) => {
       if (isOver === true) return false;
@@ -280,7 +280,7 @@ class Mover {
   }
 }
 
-/** A forced drain stops units whatever others do, so that the others have to consider it. */
+/** Sorts forced drains first, so that other drains count the units which those stop. */
 function byUrgency(a: Maintenance, b: Maintenance): number {
   const [first, second] = [a, b].map(({ task }) => (task?.isForced === true ? 0 : 1));
   return (first ?? 0) - (second ?? 0) || (a.machine < b.machine ? -1 : 1);

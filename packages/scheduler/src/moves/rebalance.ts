@@ -13,16 +13,15 @@ import { loadScorer } from '../selection/score.ts';
 type BetterMove = RebalancePlan['moves'][number];
 
 /**
- * Lists the moves after which all units are where they would be placed best, in order. Pure: the
- * same model gives the same moves. After all of them there are none left. The hosts of the model
- * are changed.
+ * Lists all moves of a complete rebalance, in order. The same model gives the same moves, and after
+ * them no further move is worthwhile. The hosts of the model are mutated.
  */
 export function planRebalance(model: Model): RebalancePlan {
   const obstacle = obstacleToMoves(model);
   return { obstacle, moves: obstacle === null ? [...improvements(model)] : [] };
 }
 
-/** Why units are not moved for a better placement now; null: they may be moved. */
+/** Returns why no rebalance may move units now, or null if it may. */
 export function obstacleToMoves(model: Model): string | null {
   const { snapshot, absent } = model;
   for (const { machine, task } of snapshot.maintenance.values()) {
@@ -38,10 +37,7 @@ export function obstacleToMoves(model: Model): string | null {
   return `machine ${first} is absent${more}`;
 }
 
-/**
- * Yields one move after the other, each based on the result of those before. The model has the
- * result.
- */
+/** Yields the moves of a rebalance, and applies each to the model before finding the next. */
 export function* improvements(model: Model): Generator<BetterMove> {
   const state = createRebalanceState(model);
   // Units with preferences come first, because their moves may also balance the load.
@@ -55,7 +51,7 @@ export function* improvements(model: Model): Generator<BetterMove> {
   }
 }
 
-/** Checks each unit once. The next unit is always one of the most loaded machine. */
+/** Tries to move each unit once, always taking the next one from the most loaded machine. */
 function* sweep(
   state: RebalanceState,
   isWanted: (state: RebalanceState, group: MoveGroup) => boolean,
@@ -85,7 +81,7 @@ function* sweep(
   }
 }
 
-/** All units of the host in groups. Groups that can move without an interruption come first. */
+/** Yields the host's movable groups. Those that can move without downtime come first. */
 function* moveGroupsOn(model: Model, host: Host, budget: DownBudget): Generator<MoveGroup> {
   const seen = new Set<string>();
   const found: MoveGroup[] = [];

@@ -10,35 +10,33 @@ import { improvements, obstacleToMoves } from './rebalance.ts';
 
 type RebalanceRecord = Omit<Rebalance, 'modRevision'>;
 
-/** The next change of the `rebalance` record; null: it stays as it is. */
+/** The next change to the `rebalance` record. Null if it is unchanged. */
 export type RebalanceStep =
   { readonly type: 'write'; readonly record: RebalanceRecord } | { readonly type: 'remove' } | null;
 
-/**
- * How many moves are computed in advance, so that not every step has to search through all units.
- */
+/** How many moves are precomputed, so that not every step has to search all units. */
 const maxInAdvance = 64;
 /** How long a new machine has to be present before units are moved to it automatically. */
 const graceMs = 60_000;
 
 /**
- * Leads a rebalance from move to move. It remembers only the next moves and when machines appeared.
- * All else is in the `rebalance` record, so that another leader can continue.
+ * Drives a rebalance from move to move. It keeps only the precomputed moves and the join times of
+ * machines in memory. All else is in the `rebalance` record, so that another leader can continue.
  */
 export class Rebalancer {
   #next: PlannedMove[] = [];
   /**
-   * New machines that take units → when this leader first saw them, in boot-clock ms. Empty after
-   * an automatic rebalance has considered them.
+   * When this leader first saw each new machine, in boot-clock ms. An automatic rebalance clears
+   * it.
    */
   #newMachines = new Map<string, number>();
   #known: ReadonlySet<string> = new Set();
 
   /**
    * Decides the next step of the current rebalance, or whether one begins automatically.
-   * @param model - as it is stored; it is not changed
+   * @param model - the stored cluster, which is not changed
    * @param plan - made from that model
-   * @param times - `now`: boot-clock ms; `at`: ms since the epoch
+   * @param times - `now` in boot-clock ms, and `at` in ms since the epoch
    */
   step(
     model: Model,
@@ -46,7 +44,7 @@ export class Rebalancer {
     times: { readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     const { rebalance } = model.snapshot;
-    // All other changes are written first. The next plan sees their result.
+    // Rebalance only if the plan has no other changes, so that their result is visible first.
     const isQuiet = plan.changes.length === 0 && obstacleToMoves(model) === null;
     if (rebalance === null) return this.#beginAutomatically(model, { isQuiet, ...times });
     return { step: this.#continue(model, rebalance, { plan, isQuiet }), wakeAt: null };
@@ -85,7 +83,7 @@ export class Rebalancer {
     this.#updateMachines(model, now);
     const later = { step: null, wakeAt: null };
     if (this.#newMachines.size === 0) return later;
-    // The time begins with the latest machine, because others may follow.
+    // The grace period starts with the newest machine, because more may be joining.
     const dueAt = Math.max(...this.#newMachines.values()) + graceMs;
     if (now < dueAt) return { step: null, wakeAt: dueAt };
     if (!isQuiet) return later;
@@ -98,7 +96,7 @@ export class Rebalancer {
   }
 
   #updateMachines({ schedulable }: Model, now: number): void {
-    // A machine that was cordoned counts as new, because it may have lost its units.
+    // An uncordoned machine counts as new, because it may have lost its units.
     const open = schedulable.filter(({ maintenance }) => maintenance === null);
     const present = new Set(open.map(({ id }) => id));
     for (const id of this.#newMachines.keys()) if (!present.has(id)) this.#newMachines.delete(id);
@@ -106,10 +104,7 @@ export class Rebalancer {
     this.#known = present;
   }
 
-  /**
-   * Takes the next moves from those that were computed in advance. If none is left, it computes new
-   * ones.
-   */
+  /** Takes up to `count` of the precomputed moves, and computes new ones if none is left. */
   #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const known = inTrial(model, () => this.#takeKnown(model, count, underWay));
     if (known.length > 0) return known;
@@ -134,7 +129,7 @@ export class Rebalancer {
   }
 }
 
-/** The record without the moves that are over. */
+/** Returns the record without its finished moves, with the count and any failure updated. */
 function endedBy(before: Rebalance, { moves }: Pick<Plan, 'moves'>): RebalanceRecord {
   const { modRevision: _, ...record } = before;
   const isUnderWay = ({ progress }: Plan['moves'][number]): boolean =>
@@ -157,10 +152,7 @@ function stepTo(before: Rebalance, record: RebalanceRecord): RebalanceStep {
   return JSON.stringify(stored) === JSON.stringify(record) ? null : { type: 'write', record };
 }
 
-/**
- * Applies a move to the model. The move was computed earlier. @returns false: it is no improvement
- * any more
- */
+/** Applies a precomputed move to the model. Returns false if it is no longer an improvement. */
 function applyMove(
   state: RebalanceState,
   { units, from: source, to: target }: PlannedMove,

@@ -6,39 +6,32 @@ import { GlobIndex } from '../collections/glob-index.ts';
 import type { Model } from '../model/model.ts';
 import type { Score } from '../selection/score.ts';
 
-/**
- * A preference that several units have in common: they avoid the same units, or are spread with
- * them.
- */
+/** An `AvoidUnits=` or `Spread=` preference that several units have in common. */
 interface PreferenceTerm {
   readonly field: 'avoidedUnits' | 'spread';
-  /**
-   * Two units are close if their machines have the same value of this metadata key; null: if they
-   * are on the same machine.
-   */
+  /** The metadata key whose value defines "nearby". Null means on the same machine. */
   readonly key: string | null;
-  /** Value of the key, or machine id → number of units there that have the preference. */
+  /** The number of units with this preference, for each value of the key or each machine id. */
   readonly nearby: Map<string, number>;
 }
 
-/** A pattern for the units that a preference is about. */
+/** A pattern that matches the units which a preference refers to. */
 interface PreferenceGlob {
   readonly glob: Glob;
   readonly term: PreferenceTerm;
 }
 
 /**
- * Other units may avoid a unit, or be spread with it. This class tells how much worse their scores
- * become if the unit comes to a machine. The score of the unit itself covers its own preferences. A
- * rebalance only makes moves that reduce the sum of both, so that moves cannot undo each other
- * forever.
+ * Computes how much placing a unit worsens the scores of other units that avoid it or are spread
+ * with it. A rebalance minimizes the sum of this cost and the unit's own score, so that moves
+ * cannot undo each other forever.
  */
 export class ReversePreferences {
   readonly #index: Model['index'];
   readonly #terms = new Map<string, PreferenceTerm>();
   readonly #byTemplate = new Map<string, PreferenceTerm[]>();
   readonly #byGlob = new GlobIndex<PreferenceGlob>();
-  /** A cache: unit → preferences of others about it. */
+  /** Caches, for each unit, the preferences of other units that refer to it. */
   readonly #termsByUnit = new Map<string, readonly PreferenceTerm[]>();
 
   constructor({ specs, index }: Pick<Model, 'specs' | 'index'>) {
@@ -53,10 +46,7 @@ export class ReversePreferences {
     return this.#termsFor(name).length > 0;
   }
 
-  /**
-   * How much worse the scores of others become if the unit comes to the host. It must not be there
-   * yet.
-   */
+  /** Returns how much other units' scores worsen if the unit is added to the host. */
   cost({ name }: UnitSpec, host: Host): Pick<Score, 'avoidedUnits' | 'spread'> {
     const cost = { avoidedUnits: 0, spread: 0 };
     for (const { field, key, nearby } of this.#termsFor(name)) {
@@ -66,11 +56,11 @@ export class ReversePreferences {
     return cost;
   }
 
-  /** The cost is at least this on every host. */
+  /** Returns a lower bound of `cost` over all hosts. */
   minCost({ name }: UnitSpec): Pick<Score, 'avoidedUnits' | 'spread'> {
     const cost = { avoidedUnits: 0, spread: 0 };
     for (const { field, key, nearby } of this.#termsFor(name)) {
-      // Single machines are too many to check each. Their smallest cost is taken to be 0.
+      // Without a key, checking every machine would be too slow, so the bound is 0.
       const places = key === null ? [] : this.#index.valuesOf(key);
       let minimum = Infinity;
       for (const place of places) minimum = Math.min(minimum, nearby.get(place) ?? 0);
@@ -98,7 +88,7 @@ export class ReversePreferences {
     countAt(this.#termOf({ field: 'spread', key: spread.key, of }), host, by);
   }
 
-  /** @param asked - `of`: patterns or the template of the units that the preference is about */
+  /** @param asked - its `of` is the patterns or the template that the preference refers to */
   #termOf(
     asked: Pick<PreferenceTerm, 'field' | 'key'> & { readonly of: readonly string[] | string },
   ): PreferenceTerm {
@@ -130,12 +120,12 @@ export class ReversePreferences {
   }
 }
 
-/** Patterns or the template of the group; null: the unit has no group. */
+/** Returns the patterns or the template of the units to spread with, or null if there are none. */
 function spreadWith(name: string, { units }: Spread): readonly string[] | string | null {
   return units.length > 0 ? units : templateOf(name);
 }
 
-/** undefined: the host does not have the metadata key. */
+/** Returns the host's value of the metadata key, if any, or its id if the key is null. */
 function placeOf(host: Host, key: string | null): string | undefined {
   return key === null ? host.id : metadataValue(host.metadata, key);
 }

@@ -7,10 +7,10 @@ import type { MoveProgress } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 
 /**
- * Has the next machine of a `stop-first` move get images and files while the old copies still run.
- * It gets these units with the role `successor`, which loads them and starts nothing.
+ * Lets the target of a `stop-first` move fetch images and files while the old copies still run. It
+ * gets the units with the role `successor`, which loads them but starts nothing. Returns null if
+ * the target is ready or has nothing to prepare.
  * @param names - the units of the move that are still on their old machine
- * @returns null: the machine is ready, or has nothing to prepare
  */
 export function prepareSuccessors(
   plan: PlanState,
@@ -42,7 +42,7 @@ export function prepareSuccessors(
   return { type: 'moves' };
 }
 
-/** A successor stays while its move goes on, and then becomes the holder. Any other is withdrawn. */
+/** Keeps the successor assignments of a move in progress. The plan withdraws all others. */
 export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: MoveProgress): void {
   if (type !== 'begins' && type !== 'moves') return;
   for (const name of move.units)
@@ -50,8 +50,8 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
 }
 
 /**
- * Has the home of an heir get its files, images and credentials while the old unit still runs. The
- * rollout destroys that unit only when the machine has answered.
+ * Lets a renamed unit's home fetch its files, images and credentials while the old unit still runs.
+ * The rollout destroys the old unit only after the machine has answered.
  */
 export function prepareHeir({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;
@@ -60,7 +60,7 @@ export function prepareHeir({ model, successors, renewing }: PlanState, name: st
   const to = snapshot.homes.get(name)?.machine;
   const latest = pending.get(name) ?? specs.get(name);
   if (to === undefined || !hosts.has(to) || latest?.requirements.isSticky !== true) return;
-  // After an undo, a former copy of the same name may still be ending.
+  // After an undo, a former copy with the same name may still be stopping.
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
   if (copies.some(({ role }) => role !== 'successor')) return;
   successors.set(name, { to, reason: `the data of ${predecessors.join(', ')} are there` });
@@ -68,7 +68,7 @@ export function prepareHeir({ model, successors, renewing }: PlanState, name: st
   renewing.set(name, latest);
 }
 
-/** Returns the units that have still to end on the host. An heir may wait there for ever. */
+/** Lists the units that still have to stop on the host, except renamed units that wait there. */
 export function endingUnits(model: Model, { id, terminating }: Host): string[] {
   return [...terminating.keys()].filter(
     (name) => !isSuccessor(model, name, id) || predecessorsOf(model.snapshot, name).length === 0,
@@ -79,16 +79,16 @@ function isSuccessor({ snapshot }: Model, name: string, machine: string): boolea
   return snapshot.assignments.get(name)?.get(machine)?.role === 'successor';
 }
 
-/** The successor has failed in an earlier plan, or the rebalance of this move was ended. */
+/** Whether the move's successor failed in an earlier plan, or its rebalance has ended. */
 export function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
   return 'asker' in move ? 'failure' in move : snapshot.rebalance?.end !== undefined;
 }
 
-/** An older musterd would take a successor for a second holder. */
+/** Whether to prepare a successor. An older musterd would mistake it for a second holder. */
 function isWorthWaiting(model: Model, { units, from, to }: StartedMove): boolean {
   const target = model.hosts.get(to);
   if (target === undefined || target.rank < 0 || target.maintenance !== null) return false;
-  // A forced drain must not depend on a registry.
+  // A forced drain must not depend on an image registry.
   if (model.snapshot.maintenance.get(from)?.task?.isForced === true) return false;
   return (
     units.some((name) => isRunning(model, name, from)) &&

@@ -11,22 +11,22 @@ import type { Assignment, UnitFacts } from '@muster/core';
 import { answeringState, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
-/** Units of one machine that do work which comes to an end, and the units that start this work. */
+/** The jobs on one machine, and the timers, sockets and path units that trigger them. */
 export interface TriggeredJobs {
   readonly jobs: readonly Assignment[];
-  /** Timers, path units and sockets that are launched and have not ended by themselves. */
+  /** The launched timers, path units and sockets that can still fire. */
   readonly triggers: readonly Assignment[];
-  /** Services that a timer starts only once, after a delay. They are not expected to end. */
+  /** Services that a timer starts only once, after a delay. They are not expected to exit. */
   readonly daemons: readonly Assignment[];
-  /** Why a trigger cannot be stopped without ending another unit. null: all of them can. */
+  /** Why a trigger cannot be paused without stopping another unit. Null if all can be paused. */
   readonly refusal: string | null;
 }
 
-/** The next step towards a moment at which no job runs and none can begin. */
+/** The next step in pausing jobs, until none runs and none can be triggered. */
 export interface Pause {
-  /** The copies that have to have `isPaused` now. */
+  /** The copies whose assignments need `isPaused` now. */
   readonly copies: readonly Assignment[];
-  /** The step that has to happen first, and its unit. null: the moment has come. */
+  /** The unit that the pause still waits for, and why. Null if the pause is complete. */
   readonly waitsFor: { readonly unit: string; readonly reason: string } | null;
 }
 
@@ -43,7 +43,7 @@ export function triggeredJobs(model: Model, names: Iterable<string>, id: string)
   const delayed = new Set<Assignment>();
   const triggers = copies.filter((copy) => {
     const target = byName.get(factsOf(model, copy).triggered ?? '');
-    // The service of a socket usually stays up, and would be waited for in vain.
+    // A socket's service usually keeps running, so it does not count as a job to wait for.
     const isSocket = parseUnitName(copy.unit).type === 'socket';
     if (target === undefined) return isTrigger(copy.unit) && !isSocket;
     const mayEnd = !isSocket && !isLaunched(model, target);
@@ -68,9 +68,9 @@ export function triggeredJobs(model: Model, names: Iterable<string>, id: string)
 }
 
 /**
- * Stops the triggers first. When they have stopped, the assignments of the jobs are written anew,
- * because only a state that answers those is certain to show a run that began at the last moment.
- * @param awaitsServices - false: only oneshots are waited for
+ * Computes the next step of a pause. It stops the triggers first, and then rewrites the jobs'
+ * assignments: only a state that answers those is sure to show a run that began at the last moment.
+ * @param awaitsServices - false to wait only for oneshots
  */
 export function nextPause(
   model: Model,
@@ -96,22 +96,22 @@ export function nextPause(
   };
 }
 
-/** A timer that has fired for the only time is left alone, because a new start would fire it again. */
+/** Whether a trigger can still fire. A spent one-time timer must not be paused: it would refire. */
 function mayFire(model: Model, trigger: Assignment): boolean {
   const state = presentState(model, trigger.unit, trigger.machine);
   const hasFired = state?.subState === 'running' || state?.subState === 'elapsed';
   return !isDown(state) && !(hasFired && factsOf(model, trigger).isDelay);
 }
 
-/** Whether a job has processes, by the latest report of its machine. */
+/** Whether a job has processes, according to the latest report of its machine. */
 export function isAtWork(model: Model, { unit, machine }: Assignment): boolean {
   const state = presentState(model, unit, machine);
   return state !== null && ['running', 'starting', 'stopping'].includes(activityOf(state));
 }
 
 /**
- * Says why this unit would end when the trigger is paused. null: it would not. The agent stops the
- * trigger alone, but systemd still enforces `BindsTo=`, except while a oneshot is at work.
+ * Returns why pausing the trigger would stop this unit, or null. The agent stops only the trigger,
+ * but systemd still enforces `BindsTo=`, except for a running oneshot.
  */
 function pauseRefusal(model: Model, trigger: Assignment, copy: Assignment): string | null {
   const { stopping, isOneshot } = factsOf(model, copy);
@@ -127,7 +127,7 @@ function pauseRefusal(model: Model, trigger: Assignment, copy: Assignment): stri
     : null;
 }
 
-/** The assignment of a paused trigger does not say this. */
+/** Reads the unit's record, because the assignment of a paused trigger says `loaded`. */
 function isLaunched({ snapshot }: Model, { unit }: Assignment): boolean {
   return snapshot.units.get(unit)?.desiredState === 'launched';
 }

@@ -5,15 +5,15 @@ import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 
 /**
- * Whether a drain waits for a new copy that fails its check, because the old copy fails it too and
- * still serves. The cause is then elsewhere, and another machine would not help. A new file of the
- * unit ends the waiting, because it may be the fix.
+ * Whether a drain waits because the new copy is unhealthy, and so is the old one, which still
+ * serves. The cause is then elsewhere, and another machine would not help. A new unit file ends the
+ * wait, because it may be the fix.
  */
 export function waitsForUnhealthy(model: Model, unit: string, move: PlannedMove): boolean {
   return isUnhealthyInDrain(model, unit, move) && servesWhileFailing(model, unit, move.from);
 }
 
-/** When the common cause is over, the old copy may pass first. The new one gets time for its probes. */
+/** Whether an unhealthy new copy gets more time, since the old one may recover first. */
 export function mayPassSoon(
   { model, upTimer, options }: PlanState,
   unit: string,

@@ -4,8 +4,8 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 
 /**
- * Unplaced units that follow this one and that it follows, directly or through others. Each would
- * wait for the others forever, so all are placed together or not at all.
+ * Returns the unplaced units in the same `MachineOf=` cycle. Each would wait for the others
+ * forever, so all are placed together or not at all.
  */
 export function mutualPeersOf(plan: PlanState, unit: UnitSpec): UnitSpec[] {
   const cycle = plan.model.affinity.cycles().get(unit.name) ?? [];
@@ -13,9 +13,9 @@ export function mutualPeersOf(plan: PlanState, unit: UnitSpec): UnitSpec[] {
 }
 
 /**
- * Unplaced units that follow the leaders, directly or through others, the nearest first. Each group
- * is a follower with the other units that it needs: all of them are placed, or none. Machines that
- * can also take these groups are preferred, but the leaders do not wait for their followers.
+ * Returns the unplaced units that depend on `leaders` through `MachineOf=`, nearest first. Each
+ * group is one such unit with the peers that it needs, and is placed as a whole or not at all.
+ * Machines that also fit these groups are preferred, but `leaders` are placed in any case.
  */
 export function dependentGroups(plan: PlanState, leaders: readonly UnitSpec[]): UnitSpec[][] {
   const { followers } = plan.model.affinity;
@@ -34,7 +34,7 @@ export function dependentGroups(plan: PlanState, leaders: readonly UnitSpec[]): 
   return groups;
 }
 
-/** The unit and all unplaced units that it needs; null: one of them cannot be placed now. */
+/** Returns the unit with all unplaced peers that it needs. Null if one cannot be placed now. */
 function withNeeds(
   plan: PlanState,
   name: string,
@@ -53,7 +53,7 @@ function withNeeds(
   return found;
 }
 
-/** null: the unit is on a machine already, should not be on one, or cannot be read. */
+/** Returns null if the unit is already placed, should not be placed, or cannot be read. */
 function unplacedSpec(plan: PlanState, name: string): UnitSpec | null {
   const { specs, snapshot, unreadableUnits } = plan.model;
   const spec = specs.get(name);

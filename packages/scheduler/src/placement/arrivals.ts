@@ -5,13 +5,13 @@ import { specOn } from '../model/rolling-units.ts';
 import { isUnlisted } from '../model/copy-address.ts';
 
 /**
- * Whether this leader has seen the unit up on the machine for `MinReadySec=` without a break, so
- * that an older copy may end. The first copy with a new file needs `CanarySec=`. If it has not been up for long enough, this sets a deadline for the
- * next plan.
+ * Whether this leader has seen the copy up for `MinReadySec=` without a break, so that an older
+ * copy may stop. The first copy with a new file needs `CanarySec=`. If the time has not passed yet,
+ * this sets a deadline for the next plan.
  */
 export function isProven(plan: PlanState, name: string, machine: string): boolean {
   if (!hasArrived(plan.model, name, machine)) return false;
-  // Clients need this time to change over, so it begins when they can find the copy.
+  // Clients need this time to switch over, so it starts only when the address is published.
   if (isUnlisted(plan.model, name, machine)) return false;
   const { snapshot } = plan.model;
   const spec = specOn(plan.model, name, machine);

@@ -29,10 +29,7 @@ import { copyKey } from '../hosts/copy-key.ts';
 import { decideRuns, isSameRun } from './runs.ts';
 import { wasUp } from './was-up.ts';
 
-/**
- * Adds the difference between the stored records and the desired placements to the plan, if there
- * is any.
- */
+/** Adds a change to the plan if the unit's stored records differ from the desired placements. */
 export function recordChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
   const { snapshot } = plan.model;
   const unit = snapshot.units.get(name);
@@ -112,9 +109,9 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
 }
 
 /**
- * Absent machines on whose absence the change depends. etcd refuses the change if one of them is
- * back, because this snapshot may be old. If the unit should not run anywhere, its assignments are
- * removed in any case, except with `OnPartition=stop`.
+ * Returns the machines that must still be absent when etcd commits the change, because the snapshot
+ * may be stale. A unit that should not run at all needs no such guard, unless it has
+ * `OnPartition=stop`.
  */
 function absentOf(
   { model, displacedBy }: PlanState,
@@ -134,8 +131,8 @@ function absentOf(
 }
 
 /**
- * Machines with a record of their shutdown on which the change depends. Only that record says that
- * a unit with `OnPartition=stop` has ended there.
+ * Returns the shutdown records that must be unchanged when etcd commits the change. They are the
+ * only evidence that a unit with `OnPartition=stop` has stopped on those machines.
  */
 function shutDownOf({ model }: PlanState, removed: readonly Assignment[]): Map<string, Revision> {
   const { losses } = model.snapshot;
@@ -167,18 +164,18 @@ function placementOf(
 interface PlacementContent {
   readonly machines: Placement['machines'];
   readonly failures: PlacementFailures | null;
-  /** As in `Placement`. */
+  /** The file that a unit without a machine comes back with. See `Placement.hash`. */
   readonly hash?: string | undefined;
 }
 
-/** The file that a unit without a machine comes back with; undefined: the latest one. */
+/** Returns the file that a unit without a machine comes back with. Undefined means the latest. */
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
   if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
   const { snapshot } = model;
   const { hash } = presentContent(unit, snapshot);
   if (hash !== unit.hash) return hash;
-  // If the change fails, it matters whether the unit has run with the new file.
+  // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
     snapshot.assignments.has(unit.name) || snapshot.placements.get(unit.name)?.hash === hash;
   return hasRun && unit.rolling !== undefined && changeOf(snapshot, unit.name) !== null
@@ -207,15 +204,15 @@ function withdrawalReason(
 interface Place {
   readonly place: Pick<Assignment, 'machine' | 'role' | 'reason'>;
   readonly stored: Assignment | undefined;
-  /** The machine gets the latest content now, although the change is a rolling one. */
+  /** Whether the copy has its turn in a rolling change, and so gets the latest file now. */
   readonly hasTurn?: boolean;
-  /** The copy gets the latest values of its credentials now. */
+  /** Whether the copy gets the latest values of its credentials now. */
   readonly hasCredentialTurn?: boolean;
 }
 
 /**
- * A released copy keeps the file and the counters that it runs with. A holder gets those of the
- * unit, in a rolling change when its turn comes.
+ * Builds the assignment of a unit to one machine. A released copy keeps its file and counters. A
+ * holder gets those of the unit, but in a rolling change only when its turn comes.
  */
 export function assignmentFor(
   model: Model,
@@ -224,7 +221,7 @@ export function assignmentFor(
 ): Omit<Assignment, 'modRevision'> {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
-  // An heir must not be started beside the old unit either: see `getsNoFile`.
+  // A renamed unit must never start beside the old unit: see `getsNoFile`.
   const isWaitingHeir =
     place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept
@@ -254,7 +251,7 @@ export function assignmentFor(
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
-/** A copy keeps `Assignment.restartOf` while it is to run there, unless this plan changes it. */
+/** Carries `Assignment.restartOf` over for a launched holder, unless this plan changes it. */
 function withRestartOf(
   { checkRestarts }: PlanState,
   next: Omit<Assignment, 'modRevision'>,
@@ -266,13 +263,13 @@ function withRestartOf(
   return restartOf == null || !isToRun ? next : { ...next, restartOf };
 }
 
-/** See `Assignment.isPaused`. */
+/** Marks an assignment as paused, and stops the unit if it is a timer, socket or path unit. */
 function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignment, 'modRevision'> {
   const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
   return { ...usual, desiredState, isPaused: true };
 }
 
-/** @param present - the file that the unit has at present, on another machine */
+/** Chooses a copy's file and counters. `present` is the file that the unit has elsewhere. */
 function contentFor(
   { snapshot }: Model,
   unit: Unit,
@@ -293,7 +290,7 @@ function contentFor(
   return { hash: heldFile(snapshot, { unit, failure }, { stored, present, isRestarted }), ...own };
 }
 
-/** Compares all but `run` and `restartOf`, which are added later. */
+/** Compares all fields except `run` and `restartOf`, which are added later. */
 export function sameAssignment(
   a: Assignment | undefined,
   b: Omit<Assignment, 'modRevision'>,
@@ -313,7 +310,7 @@ export function sameAssignment(
   );
 }
 
-/** Whether the stored record has this content already. */
+/** Whether the stored placement already has these machines, failures and hash. */
 export function isSamePlacement(
   stored: Placement | undefined,
   { machines, failures, hash }: PlacementContent,

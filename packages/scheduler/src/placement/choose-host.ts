@@ -20,16 +20,13 @@ import type { HostAvailability } from './preempt.ts';
 /** A unit without a machine, or whose machine is absent. */
 export interface UnplacedUnit {
   readonly unit: UnitSpec;
-  /** The other placements of the unit. `placeUnit` adds the new one. */
+  /** The unit's desired placements so far. `placeUnit` adds the new one. */
   readonly wanted: DesiredPlacements;
-  /** Its assignment to an absent machine; null: it has none. */
+  /** The unit's holder assignment on an absent machine, if it has one. */
   readonly absentHolder: Assignment | null;
 }
 
-/**
- * `best`: the chosen machine, and which units have to leave it first. null: no machine takes the
- * unit, and `refusals` says why.
- */
+/** The result of `chooseHost`. If `best` is null, `refusals` says why no machine takes the unit. */
 interface Choice {
   readonly best: { readonly host: Host; readonly availability: HostAvailability } | null;
   /** Other units that were chosen for the same machine. */
@@ -39,8 +36,8 @@ interface Choice {
 
 /**
  * Chooses the best machine for a unit.
- * @param endingOn - machines on which the unit still has to end
- * @param reservedHost - the machine that is reserved for the unit because it follows others there
+ * @param endingOn - machines on which the unit still has to stop
+ * @param reservedHost - the machine that was reserved for the unit when its peers were placed
  */
 export function chooseHost(
   plan: PlanState,
@@ -108,7 +105,7 @@ export function chooseHost(
   );
 }
 
-/** A former heir must not be drawn to the unit with its data by a copy that never had a file. */
+/** Whether the host only prepared the unit for a rename. Such a copy must not attract the unit. */
 function wasOnlyPrepared(
   { model: { snapshot } }: PlanState,
   { name }: UnitSpec,
@@ -119,7 +116,7 @@ function wasOnlyPrepared(
   return !isHeld && state?.loadState === 'not-found' && isDown(state);
 }
 
-/** A unit waits for the machine of its plan while a destroyed unit that is in its way ends there. */
+/** Makes a unit wait for its planned machine while a destroyed unit there still blocks it. */
 function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): Choice | null {
   const host = model.hosts.get(machine);
   if (host === undefined || host.rank < 0 || host.terminating.size === 0) return null;
@@ -130,8 +127,7 @@ function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): C
 }
 
 /**
- * Chooses among the machines that take all groups. If there are none, it chooses among those that
- * take the most units.
+ * Chooses the best machine that fits all groups, or else the best of those that fit the most units.
  */
 function bestForMost(
   plan: PlanState,
@@ -163,8 +159,8 @@ function bestForMost(
 }
 
 /**
- * Why no machine takes the unit, from the caches of `HostIndex`; null: some machine may take it, or
- * the caches do not tell. With them, many waiting units with the same needs cost no more than one.
+ * Returns cached refusals if `HostIndex` knows that no machine takes the unit, or else null. This
+ * makes many pending units with the same needs as cheap as one.
  */
 function commonRefusals(plan: PlanState, unit: UnitSpec): Unplaced['machines'] | null {
   const { model } = plan;
@@ -190,10 +186,7 @@ function existingCopyScorer(
   };
 }
 
-/**
- * Why machines refuse the unit, by id. The number is limited, because in a large cluster there
- * would be units × machines reasons.
- */
+/** Collects the machines' refusals, by id. A limit keeps this from costing units × machines. */
 export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unplaced['machines'] {
   const max = maxReasonsFor(plan, name);
   const refusals: Unplaced['machines'][number][] = [];
@@ -205,7 +198,7 @@ export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unpla
   return refusals;
 }
 
-/** Those of these machines that take new units, sorted by load. */
+/** Returns the schedulable hosts among these machines, sorted by load. */
 function schedulableHosts(
   { model: { hosts, index } }: PlanState,
   machines: readonly string[],
@@ -237,8 +230,8 @@ function freeChoice(host: Host, alsoPlaced: readonly UnitSpec[]): Choice {
 }
 
 /**
- * Whether other units are leaving this machine for the unit, or have just left. If another machine
- * were chosen now, they would have moved for nothing.
+ * Whether other units are being evicted from this machine for the unit, or just were. If another
+ * machine were chosen now, they would have moved for nothing.
  */
 function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Host): boolean {
   if (relocations.get(unit.name)?.to === host.id) return true;
@@ -251,7 +244,7 @@ function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Hos
     });
 }
 
-/** For a unit with `Replaces=`: chooses the best machine on which all replaced units can leave. */
+/** Chooses the best machine from which all units that this one replaces can be evicted. */
 function chooseWithPreemption(
   plan: PlanState,
   unit: UnitSpec,

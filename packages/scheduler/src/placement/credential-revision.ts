@@ -6,8 +6,8 @@ import { textNeedsRestart } from '../model/rolling-units.ts';
 type Next = Omit<Assignment, 'modRevision'>;
 
 /**
- * A copy keeps its `credentialRevision` until its turn comes. One that is started anyway gets the
- * latest, so that it is not restarted a second time.
+ * Returns the `credentialRevision` of a new assignment. A copy keeps its old one until its turn,
+ * unless it is started anyway: then it gets the latest, which saves a second restart.
  */
 export function credentialRevisionFor(
   model: Model,

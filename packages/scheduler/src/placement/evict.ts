@@ -23,7 +23,7 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
       const { machine, role, isLeaving } = stored;
       const host = plan.model.hosts.get(machine);
       if (host === undefined || role !== 'holder' || isLeaving === true) continue;
-      // `relocateResized` may have moved the unit together with one that it follows.
+      // `relocateResized` may already have moved the unit together with a `MachineOf=` peer.
       if (!host.placed.has(unit.name)) continue;
       if (unit.desiredState === 'inactive') {
         startTermination(host, unit.name, spec);
@@ -37,7 +37,7 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
   }
 }
 
-/** Evicts units from machines on which they have failed, if another machine should be tried now. */
+/** Evicts failed units whose `Reschedule=` delay is over, so that they try another machine. */
 export function evictFailed(plan: PlanState, units: readonly Unit[]): void {
   for (const { name } of units) {
     const move = plan.failing.moves.get(name);
@@ -48,7 +48,7 @@ export function evictFailed(plan: PlanState, units: readonly Unit[]): void {
   }
 }
 
-/** The units that this one replaces leave its machine. If they cannot, it has to leave itself. */
+/** Evicts the units that a placed unit replaces. If they cannot leave, evicts the unit itself. */
 export function preemptInPlace(plan: PlanState, { name }: Unit): void {
   const unit = plan.model.specs.get(name);
   if (unit === undefined || unit.replaces.length === 0 || plan.model.unreadableUnits.has(name))
@@ -69,7 +69,7 @@ function isAway({ snapshot }: Model, host: Host): boolean {
 }
 
 /**
- * Why a unit has to leave its machine; null: it stays. Where musterd was stopped, every unit stays.
+ * Returns why a unit has to leave its machine, or null. Nothing leaves where musterd is stopped.
  */
 export function unfitReason(model: Model, unit: UnitSpec, host: Host): string | null {
   return isAway(model, host) ? null : evictionReason(model, unit, host);

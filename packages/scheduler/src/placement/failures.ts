@@ -18,9 +18,8 @@ import type { FailedMove, ReschedulePlan, ObservedCondition, ObservedConditions 
 const maxMachines = 64;
 
 /**
- * Decides which failed units should be tried on another machine now (`Reschedule=on-failure`).
- * Pure. A delay begins when this leader first sees the failure, so that it depends on no other
- * clock.
+ * Decides which failed units are tried on another machine now (`Reschedule=on-failure`). Pure. The
+ * delay starts when this leader first sees the failure, so that no other clock matters.
  */
 export function planReschedules(
   model: Model,
@@ -64,9 +63,7 @@ export function hasFailureToHandle(model: Model, name: string): boolean {
   return condition === 'failed' || (condition === 'up' && failuresOf(model, name) !== null);
 }
 
-/**
- * The stored failures of a unit; null: there are none, or the unit was changed or restarted since.
- */
+/** Returns a unit's stored failures. Null if there are none since its last change or restart. */
 export function failuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
   const failures = snapshot.placements.get(name)?.failures;
   return failures?.unitRevision === snapshot.units.get(name)?.modRevision
@@ -74,7 +71,7 @@ export function failuresOf({ snapshot }: Model, name: string): PlacementFailures
     : null;
 }
 
-/** When the next decision is due, in boot-clock ms; null: never. */
+/** Returns when to reschedule the unit or reset its failures, in boot-clock ms. Null if never. */
 function dueAt(
   reschedule: Reschedule,
   { condition, since }: ObservedCondition,
@@ -93,8 +90,7 @@ interface Copy {
 }
 
 /**
- * The unit on its only machine; null: the machine has not carried out the current request, or there
- * is no such machine.
+ * Returns the unit's single holder, or null if there is none or it lags behind the unit's record.
  */
 function currentCopy(model: Model, name: string): Copy | null {
   const { snapshot, unreadableUnits } = model;
@@ -119,11 +115,11 @@ function currentCopy(model: Model, name: string): Copy | null {
 /** Results of start jobs that never ran the unit because of a problem on the machine. */
 const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 
-/** null: neither up nor failed, or not known yet. */
+/** Classifies a state as up or failed. Null if it is neither, or not known yet. */
 function observedIn(state: UnitState): ObservedCondition['condition'] | null {
   const { result, problem } = state;
-  // After a failed pull the old copy runs on. Another machine might not start it at all.
-  // An unhealthy copy stays as well: the cause is rarely its machine.
+  // An active copy never counts as failed. After a failed pull, another machine might not start it
+  // at all, and the cause of a failing health check is rarely the machine.
   if (isActive(state)) {
     const isUp = isServing(state) && conditionOf({ ...state, check: null }, 'launched') === 'up';
     return isUp ? 'up' : null;

@@ -5,7 +5,7 @@ import type { DesiredPlacements, PlanState } from './plan-state.ts';
 /**
  * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its home in the
  * transaction that assigns it, and each later change compares that record. A unit that is placed
- * without the option loses it, because it may write newer data elsewhere from then on.
+ * without `Sticky=yes` loses its home, because it may write newer data elsewhere from then on.
  */
 export function homeChange(
   { model: { snapshot, specs }, renewing }: PlanState,
@@ -19,7 +19,7 @@ export function homeChange(
   const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
   if (!unit.requirements.isSticky) return holder === undefined ? {} : { homeRevision, home: null };
   const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
-  // An assignment that merely stays must not undo a user's `move` or `forget`.
+  // An existing assignment must not override a home that a user has moved or forgotten.
   const decides =
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
   const machine = (decides ? holder : undefined) ?? homeOf(snapshot, unit);

@@ -6,13 +6,12 @@ import type { PlanState } from './plan-state.ts';
 import { answeringState } from '../hosts/unit-status.ts';
 
 /**
- * Whether an assignment has to stay, marked as leaving, until the machine reports that the unit has
- * ended. This is always so for a unit with `OnPartition=stop`, and for one whose data an heir
- * waits for. For any other, even a destroyed one, it is so if the machine has not answered the
- * assignment: there is no state yet whose end the leader could see.
- * It is also so for an open run of a job with `Once=yes`, whose end only that machine can report.
- * The same holds for the last trigger of a timer with `Persistent=`, and for its job's result.
- * See docs/internals/partition-proof.md.
+ * Whether an assignment has to stay, marked as leaving, until its machine reports the unit as
+ * stopped (see docs/internals/partition-proof.md). That is needed in these cases:
+ * - The unit has `OnPartition=stop`, or a renamed unit waits for its data.
+ * - The machine has not answered yet, so there is no state whose removal would show the stop.
+ * - Only that machine can report the end of an open run of a job with `Once=yes`, the last trigger
+ *   of a timer with `Persistent=`, or the result of a timer's job.
  */
 export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
@@ -25,13 +24,12 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   const hasHeir =
     !model.snapshot.units.has(unit) &&
     heirsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
-  // The heir can run only on this machine, so it waits for its return in any case.
+  // The renamed unit can run only on this machine, so it has to wait for it in any case.
   if (present === undefined && hasHeir) return !isForgotten(plan, machine);
   if (present === undefined) return isBound && !isCertainlyGone(plan, machine);
   const state = answeringState(model, unit, machine);
   if (isLeaving === true) {
-    // If the agent reports a problem, it cannot stop the unit like this. The assignment is removed
-    // instead.
+    // If the agent reports a problem, it cannot stop the unit this way, so remove the assignment.
     return !isDown(state) && state?.problem == null;
   }
   if (isBound || hasHeir) return true;
@@ -61,7 +59,7 @@ export function isCertainlyGone(
   return false;
 }
 
-/** The assignment as it is stored until the unit has ended there. */
+/** Returns the assignment marked as leaving, which tells its machine to stop the unit. */
 export function leavingAssignment(
   stored: Assignment,
   reason: string,
@@ -70,14 +68,14 @@ export function leavingAssignment(
   return { ...rest, desiredState: 'loaded', role: 'holder', isLeaving: true, reason };
 }
 
-/** Machines on which the unit may still run although it does not belong there; sorted. */
+/** Lists the machines on which the unit may still run although it does not belong there, sorted. */
 export function stillEndingOn(
   plan: PlanState,
   name: string,
   isWanted: (machine: string) => boolean,
 ): string[] {
   const { snapshot } = plan.model;
-  // Of several kept copies none would end, so the unit goes to the one that was launched last.
+  // Kept copies never stop by themselves, so only the one that was launched last counts.
   const last = plan.model.kept.has(name) ? lastLaunched(snapshot, name) : null;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])].filter((machine) => {
     const isKept = snapshot.states.get(name)?.get(machine)?.kept !== undefined;

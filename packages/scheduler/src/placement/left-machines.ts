@@ -2,7 +2,7 @@ import type { Placement } from '@muster/core';
 
 const maxLeft = 4;
 
-/** Returns `Placement.left` for a unit that has these machines next. A successor has never run it. */
+/** Computes `Placement.left`, the last machines that the unit ran on. Successors never ran it. */
 export function leftMachines(
   stored: Placement | undefined,
   next: Placement['machines'],

@@ -1,8 +1,8 @@
 import type { PlanState } from './plan-state.ts';
 
 /**
- * Whether a later plan may decide the unit, with the same result as if it had been launched later.
- * That holds if it comes from no machine, and no other unit's place is chosen together with its own.
+ * Whether placing the unit may be left to a later plan, as if it had been launched later. That is
+ * so if it has never been on a machine, and no other unit's placement depends on it.
  */
 export function mayWait({ model, relocations, activeMoves }: PlanState, name: string): boolean {
   const { snapshot, specs, affinity, unreadableUnits } = model;
@@ -13,7 +13,7 @@ export function mayWait({ model, relocations, activeMoves }: PlanState, name: st
     !traces.some((records) => records.has(name)) &&
     !unreadableUnits.has(name) &&
     spec?.replaces.length === 0 &&
-    // A rollout soon goes on without a global unit that no machine has, and destroys the old units.
+    // A rollout would soon skip an unplaced global unit, and destroy the old units.
     !spec.requirements.isGlobal &&
     affinity.of(name).length === 0 &&
     !affinity.followers.has(name)

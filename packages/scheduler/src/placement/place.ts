@@ -50,7 +50,7 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
     return;
   }
   if (absentHolder !== null && isBound(unit, absentHolder)) {
-    // The unit has ended there, so that no released copy remains.
+    // The unit has certainly stopped on the absent machine, so keep no released copy.
     wanted.delete(absentHolder.machine);
     plan.withdrawalReasons.set(copyKey(unit.name, absentHolder.machine), 'its machine is gone');
   } else if (absentHolder !== null && wanted.has(absentHolder.machine)) {
@@ -85,8 +85,8 @@ function unplacedOf(
 }
 
 /**
- * The assignment to an absent machine stays until the unit has a new machine. If an operator has
- * forgotten the machine, the assignment is removed at once. @returns why the unit moves
+ * Returns why the unit leaves an absent machine. If an operator has forgotten that machine, the
+ * assignment is removed at once. Otherwise it stays until the unit has a new machine.
  */
 function abandonMachine(
   plan: PlanState,
@@ -109,16 +109,14 @@ function releaseReservations(plan: PlanState, name: string): void {
   }
 }
 
-/**
- * Reserves a machine for a unit that was chosen together with others, until it is decided itself.
- */
+/** Reserves a host for a unit that was chosen together with others, until it is placed itself. */
 function reserve(plan: PlanState, unit: UnitSpec, host: Host): void {
   if (host.placed.has(unit.name) || plan.decided.has(unit.name)) return;
   addUnit(host, unit);
   plan.groupReservations.set(unit.name, host);
 }
 
-/** Finds out why the unit left its machine if that was decided by an earlier leader. */
+/** Reconstructs why the unit left its machine, in case an earlier leader decided that. */
 function recordWithdrawalReason(
   plan: PlanState,
   unit: UnitSpec,
@@ -183,7 +181,7 @@ function waitForPreemption(
 ): void {
   if (availability.type === 'occupied')
     preempt(plan, { to: unit, host, moves: availability.moves, absent });
-  // Its followers have to wait for it.
+  // Units that depend on this one through `MachineOf=` have to wait as well.
   markIncoming(host, unit.name);
   const knownReason = plan.relocations.get(unit.name)?.reason ?? null;
   plan.relocations.set(unit.name, { reason: knownReason, to: host.id });
@@ -196,8 +194,8 @@ function waitForPreemption(
 }
 
 /**
- * Units leave a machine for `to`, which replaces them. Their new machines are reserved.
- * @param absent - the absent machine from which `to` comes; null: there is none
+ * Evicts the units that `to` replaces from the host, and reserves their new machines.
+ * @param absent - the absent machine from which `to` fails over, or null
  */
 export function preempt(
   plan: PlanState,
@@ -226,7 +224,7 @@ export function relocate(
   reserveHost(plan, unit, to);
 }
 
-/** A unit that was global until now may already be on the host. Then nothing is reserved. */
+/** Reserves room on the host, unless the unit is there already because it was global until now. */
 function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   if (host.placed.has(unit.name)) return;
   addUnit(host, unit);
@@ -234,7 +232,7 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   plan.reservations.set(unit.name, host);
 }
 
-/** No other unit may take the room that a predecessor leaves for its heir. */
+/** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
 function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
   if (predecessorsOf(snapshot, unit.name).length === 0) return;
@@ -242,10 +240,7 @@ function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   if (host !== undefined) reserveHost(plan, unit, host);
 }
 
-/**
- * Reserves a machine for a unit that still has to end elsewhere. Otherwise none may be left when it
- * has ended.
- */
+/** Reserves a machine for a unit that is still stopping elsewhere, so that one is left for it. */
 function reserveBestHost(
   plan: PlanState,
   unplacedUnit: UnplacedUnit,

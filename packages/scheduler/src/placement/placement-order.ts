@@ -2,10 +2,9 @@ import type { Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
 
 /**
- * Sorts units into the order in which they are placed: units with `Replaces=`, units that have left
- * a machine (`isMoving`), the others by name, and at last units with `MachineOf=`. Each unit comes
- * after those that it follows or that replace it. In a cycle this is impossible: there the order is
- * only the same each time.
+ * Sorts units into the order in which they are placed: those with `Replaces=`, those that have left
+ * a machine (`isMoving`), the others by name, and finally those with `MachineOf=`. Each unit comes
+ * after its peers and its replacers. Within a cycle, the order is merely deterministic.
  */
 export function placementOrder(
   { affinity, replacements }: Model,
@@ -25,7 +24,7 @@ export function placementOrder(
     ...replacements.replacersOf(name).map((replacer) => replacer.name),
   ];
   for (const name of replacers) addAfterNeeds(name, ordered, whatReplacersNeed);
-  // Units with `Replaces=` are complete by now, so that only followed units can be missing.
+  // All units with `Replaces=` are ordered by now, so only `MachineOf=` peers can be missing.
   for (const name of ranks.flatMap((rank) => rank.sort())) {
     if (peersOf(name).length === 0) ordered.add(name);
     else addAfterNeeds(name, ordered, peersOf);

@@ -9,10 +9,10 @@ import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { UpTimer } from './up-timer.ts';
 
-/** Where a unit should be, by machine. */
+/** The machines that should have a unit, with the role and the reason for each. */
 export type DesiredPlacements = Map<string, Pick<Assignment, 'machine' | 'role' | 'reason'>>;
 
-/** A plan while it is being made. */
+/** The mutable working state of one planning pass. */
 export interface PlanState {
   readonly model: Model;
   readonly options: PlanOptions;
@@ -20,42 +20,42 @@ export interface PlanState {
   readonly unplaced: Unplaced[];
   /** Units that have left their machine, or wait until others have left the new one. */
   readonly relocations: Map<string, Relocation>;
-  /** copy → why this plan withdraws it. */
+  /** Why this plan withdraws each copy. */
   readonly withdrawalReasons: Map<CopyKey, string>;
   /**
-   * unit that is evicted for another one → the absent machine from which that other unit comes. If
-   * this machine is back, the eviction is not written.
+   * Maps each preempted unit to the absent machine from which its replacer fails over. If that
+   * machine is back, the eviction is not written.
    */
   readonly displacedBy: Map<string, string>;
-  /** unit → the host on which it has a reservation. The unit is in `placed` of that host. */
+  /** The host reserved for each unit that cannot start yet. The unit is in that host's `placed`. */
   readonly reservations: Map<string, Host>;
-  /** unit → the host that was reserved when it was chosen together with units that it follows. */
+  /** The host reserved for each unit that was chosen together with its peers, or by a move. */
   readonly groupReservations: Map<string, Host>;
-  /** unit → the move that it is part of. */
+  /** The move that each unit is in the middle of. */
   readonly activeMoves: Map<string, StartedMove>;
-  /** unit → the placements that its move requires now. */
+  /** The placements that a move dictates for each of its units in this plan. */
   readonly movePlacements: Map<string, DesiredPlacements>;
-  /** unit → the machine that has it as a successor, until it is the holder there. */
+  /** The machine on which each unit is prepared as a successor, until it is the holder there. */
   readonly successors: Map<string, Pick<StartedMove, 'to' | 'reason'>>;
   /** Copies that have `Assignment.isPaused` after this plan. All others lose it. */
   readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
-  /** Copies whose turn has come, so that they get their new content in this plan. */
+  /** Copies whose turn in a rolling change has come, so that this plan gives them the new file. */
   readonly turns: Set<CopyKey>;
-  /** Templates and units whose change no copy has proven for `CanarySec=` yet. */
+  /** Templates and units in a rolling change of which no new copy has lasted `CanarySec=` yet. */
   readonly canaries: Set<string>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;
-  /** copy → the `Assignment.restartOf` that it gets in this plan; null: it loses it. */
+  /** The new `Assignment.restartOf` of each copy that gets one. Null clears the field. */
   readonly checkRestarts: Map<CopyKey, string | null>;
-  /** unit → the unit with its new content, which it gets on the next machine that it comes to. */
+  /** The new specs of units that get their new file on their next machine. */
   readonly renewing: Map<string, UnitSpec>;
-  /** Units that are decided: nothing moves them any more in this plan. */
+  /** The units whose placement is final in this plan. */
   readonly decided: Set<string>;
   readonly upTimer: UpTimer;
   readonly failing: ReschedulePlan;
-  /** Times in boot-clock ms at which the same model leads to another plan. */
+  /** Times in boot-clock ms at which to plan again, even if no record changes. */
   readonly deadlines: number[];
 }
 
@@ -66,7 +66,7 @@ export function assignmentsOf(plan: PlanState, name: string): Assignment[] {
   return [...byMachine.values()].sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether an operator has forgotten the absent machine, so that no assignments to it are kept. */
+/** Whether an operator has forgotten this failed machine, so that its assignments are removed. */
 export function isForgotten({ options }: PlanState, machine: string): boolean {
   return options.forgotten?.has(machine) === true && options.absentSince.has(machine);
 }
@@ -81,12 +81,12 @@ export function evict(
   plan.withdrawalReasons.set(copyKey(unit.name, host.id), reason);
 }
 
-/** How many reasons of machines are reported for a unit that cannot be placed. */
+/** Returns the maximum number of machines whose refusals are reported for an unplaced unit. */
 export function maxReasonsFor({ options }: PlanState, name: string): number {
   return options.checkAllFor?.has(name) === true ? Infinity : (options.maxReasons ?? Infinity);
 }
 
-/** The failures to be stored with the placement; null: none. */
+/** Returns the failure history to store in the unit's placement, or null for none. */
 export function failuresToStore(
   { model, failing }: PlanState,
   name: string,

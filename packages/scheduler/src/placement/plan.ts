@@ -9,47 +9,42 @@ import type {
 import type { Arrivals } from './up-timer.ts';
 
 /**
- * machine → when this leader first saw that it has assignments but no presence (boot-clock ms).
- * Machines in this map count as failed: their units may be moved. Others do not, even if they are
- * absent.
+ * The machines that count as failed, so that their units may fail over. The value is when this
+ * leader first saw the machine absent, in boot-clock ms. An absent machine may not be listed yet.
  */
 export type Absences = ReadonlyMap<string, number>;
 
-/** Why a unit has no machine, or lacks some, and why machines refuse it. */
+/** A unit that could not be placed, with the reason and the refusals of the machines. */
 export interface Unplaced {
   readonly unit: string;
   readonly reason: string;
-  /** `reason` already says that the unit's machine is absent. */
+  /** Set if `reason` already mentions that the unit's machine is absent. */
   readonly namesAbsence?: true;
   readonly machines: readonly (Refusal & { readonly machine: string })[];
 }
 
 export interface PlanOptions {
-  /** Boot-clock ms. */
+  /** The current time, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed. Units of other absent machines stay where they are. */
   readonly absentSince: Absences;
-  /**
-   * How long a machine has to be absent until no unit with `OnPartition=stop` can run on it any
-   * more.
-   */
+  /** After this long an absence, a machine has certainly stopped its `OnPartition=stop` units. */
   readonly certainAfterMs: number;
   /**
-   * Machines that an operator has forgotten. No assignments to them are kept once they count as
-   * failed.
+   * Machines that an operator has forgotten. Their assignments are removed once they have failed.
    */
   readonly forgotten?: ReadonlySet<string>;
-  /** From the previous plan. A new leader has none, and decides correctly without it. */
+  /** `Plan.relocations` of the previous plan. A new leader decides correctly without it. */
   readonly relocations?: ReadonlyMap<string, Relocation>;
-  /** How many machines at most are checked to explain why a unit cannot be placed; absent: all. */
+  /** The most machines to check when explaining why a unit is unplaced. Absent means all. */
   readonly maxReasons?: number;
-  /** Units for which all machines are checked nevertheless. */
+  /** Units to which `maxReasons` does not apply. */
   readonly checkAllFor?: ReadonlySet<string>;
-  /** A plan with this many changes leaves further new units to the next one; absent: it has all. */
+  /** Once the plan has this many changes, further new units are left to the next plan. */
   readonly maxChanges?: number;
-  /** From the previous plan; absent: this leader has seen nothing yet. */
+  /** `Plan.observedConditions` of the previous plan. Absent for a new leader. */
   readonly observedConditions?: ObservedConditions;
-  /** From the previous plan. See `Arrivals`. */
+  /** `Plan.arrivals` of the previous plan. Absent for a new leader. */
   readonly arrivals?: Arrivals;
 }
 
@@ -58,73 +53,60 @@ export interface PlanOptions {
  * units have left its new one.
  */
 export interface Relocation {
-  /**
-   * Why the unit left its machine. Its next assignment gets this reason. null: it has left none.
-   */
+  /** Why the unit left its machine, as the reason for its next assignment. Null if it left none. */
   readonly reason: string | null;
-  /** The machine that other units are leaving to make room for this one; null: there is none. */
+  /** The machine from which other units are evicted to make room for this one, or null. */
   readonly to: string | null;
 }
 
-/** What has to be written. The changes are committed in this order. */
+/** The result of one planning pass. The changes are committed in the listed order. */
 export interface Plan {
-  /** They are written first, because the turns in `changes` rely on them. */
+  /** The records of rolling changes. They are written first, because `changes` relies on them. */
   readonly changeWrites: readonly ChangeWrite[];
   /**
-   * One of them stores a new failure. The rest of the plan was decided without it, and must not be
-   * written.
+   * Whether `changeWrites` stores a new failure. The rest of the plan is then stale: discard it.
    */
   readonly findsFailure: boolean;
   readonly changes: readonly PlacementChange[];
-  /**
-   * Sorted by unit. These are results, not errors: users see them, and the next plan tries again.
-   */
+  /** The units without a machine, sorted. These are not errors: the next plan tries again. */
   readonly unplaced: readonly Unplaced[];
-  /**
-   * For the next plan: units that have left their machine, or wait until others have left the new
-   * one.
-   */
+  /** Units that are between two machines, as input for the next plan. */
   readonly relocations: ReadonlyMap<string, Relocation>;
-  /**
-   * Groups of units that replace each other, so that `Replaces=` has no effect among them. Sorted.
-   */
+  /** Groups of units that replace each other, so that `Replaces=` has no effect on them. Sorted. */
   readonly cycles: readonly (readonly string[])[];
-  /** When to plan again if no record changes before, in boot-clock ms; null: not necessary. */
+  /** When to plan again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
-  /** For the next plan. */
+  /** Since when units with `Reschedule=` have been failed or up, as input for the next plan. */
   readonly observedConditions: ObservedConditions;
   /** Units that have failed as often as `RescheduleLimit=` allows; sorted. */
   readonly exhausted: ReschedulePlan['exhausted'];
-  /** The moves in the rebalance record, and how far they are. */
+  /** The progress of the moves in the rebalance record. */
   readonly moves: readonly MoveState[];
-  /** The same for the moves of drains and users. */
+  /** The progress of the moves for drains, users and rolling changes. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
   readonly rolling: RollingChanges;
-  /** For the next plan. */
+  /** Since when each copy has been up, as input for the next plan. */
   readonly arrivals: Arrivals;
 }
 
-/** How far rolling changes are. */
+/** What the rolling changes of a plan mean for moves. */
 export interface RollingChanges {
-  /** Units that have got their new content just now, and count as down until they have proven it. */
+  /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly settling: ReadonlySet<string>;
   /**
-   * Units whose turn has come but that may not be down, or do not suit their machine any more. They
-   * get their new content on another one.
+   * Units whose turn has come, but that have to get the update on another machine: they may not be
+   * down, or the new file does not suit their machine.
    */
   readonly toMove: readonly string[];
 }
 
-/**
- * unit → what this leader has seen of it, for units with `Reschedule=on-failure`. A new leader
- * starts with nothing.
- */
+/** What this leader has observed of each unit with `Reschedule=on-failure`. It is not stored. */
 export type ObservedConditions = ReadonlyMap<string, ObservedCondition>;
 
 export interface ObservedCondition {
-  /** `failed`: its machine will not start it again. `up`: it runs, or has ended successfully. */
+  /** `failed` if its machine will not start it again. `up` if it runs or has succeeded. */
   readonly condition: 'failed' | 'up';
-  /** Identifies the assignment and the run that were seen. */
+  /** Identifies the observed assignment and invocation. When it changes, `since` is reset. */
   readonly of: string;
   /** When this leader first saw the condition, in boot-clock ms. */
   readonly since: number;
@@ -133,7 +115,7 @@ export interface ObservedCondition {
 /** A unit that has to leave the machine on which it failed. */
 export interface FailedMove {
   readonly machine: string;
-  /** One phrase for people. */
+  /** The reason that users see. */
   readonly reason: string;
   /** The failures to be stored with the placement. */
   readonly failures: PlacementFailures;
@@ -142,33 +124,32 @@ export interface FailedMove {
 export interface ReschedulePlan {
   readonly observedConditions: ObservedConditions;
   readonly moves: ReadonlyMap<string, FailedMove>;
-  /** Units that have been up for so long that their earlier failures are forgotten. */
+  /** Units that have been up for so long that their failure history is reset. */
   readonly recovered: ReadonlySet<string>;
   /** Units that have failed and have no attempts left, with their machines; sorted. */
   readonly exhausted: readonly { readonly unit: string; readonly machine: string }[];
-  /** Times in boot-clock ms at which there is more to decide. */
+  /** Times in boot-clock ms at which a delay ends, so that a new plan is needed. */
   readonly deadlines: readonly number[];
 }
 
 /**
- * How far a move is.
- * - `begins`: this plan begins it.
- * - `moves`: it is under way.
+ * The progress of a move:
+ * - `begins`: this plan starts it.
+ * - `moves`: it is in progress.
  * - `done`: its units are up on the new machine and nowhere else.
- * - `void`: there is nothing left to do.
- * - `fails`: a unit does not run on the new machine. `isReverted`: all units stay on the old one,
- *   where they still run.
+ * - `void`: it is obsolete.
+ * - `fails`: a unit failed on the new machine. With `isReverted`, all run on at the old one.
  */
 export type MoveProgress =
   | { readonly type: 'begins' | 'moves' | 'done' | 'void' }
   | { readonly type: 'fails'; readonly reason: string; readonly isReverted: boolean };
 
-/** The new copies are up. They are `warm` after `warmUpMs`, and the move then only waits. */
+/** The stage of a move whose new copies are up. They become `warm` after `warmUpMs`. */
 export type MoveStage = 'warming' | 'warm';
 
 export interface MoveState<Move = StartedMove> {
   readonly move: Move;
   readonly progress: MoveProgress;
-  /** Only a move that gives up its slot before its end has a stage. */
+  /** Set only for a move that frees its concurrency slot early. See `MoveSlots`. */
   readonly stage?: MoveStage;
 }

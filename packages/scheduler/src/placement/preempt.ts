@@ -18,22 +18,22 @@ export interface Move {
 }
 
 /**
- * Whether a unit with `Replaces=` can be placed on a machine.
- * - `free`: at once.
- * - `pending`: when these units have ended there. Some may have been placed there only just now,
- *   and cannot be evicted before they have arrived.
- * - `occupied`: these units have to leave first.
+ * Whether a machine has room for a unit with `Replaces=`:
+ * - `free`: it has room now.
+ * - `pending`: it will when these units have stopped. Some may have been placed there only just
+ *   now, and cannot be evicted before they have reported a state.
+ * - `occupied`: these units have to be evicted first.
  */
 export type HostAvailability =
   | { readonly type: 'free' }
   | { readonly type: 'pending'; readonly units: readonly string[] }
   | { readonly type: 'occupied'; readonly moves: readonly Move[] };
 
-/** `refused`: a unit would have to leave but cannot, or the machine lacks resources. */
+/** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
 export type PreemptionCheck =
   HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
 
-/** Checks a machine that meets all other constraints. Changes nothing. */
+/** Checks preemption on a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const ending = endingOn(plan, unit, host);
   if ('reason' in ending) return { type: 'refused', refusal: ending };
@@ -46,10 +46,7 @@ export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): Pr
   return check.type === 'free' && ending.length > 0 ? { type: 'pending', units: ending } : check;
 }
 
-/**
- * The same check for a unit that is already on the machine. It considers only units that belong
- * there.
- */
+/** Like `checkPreemption`, but ignores terminating units and resources. */
 export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const { replacements, snapshot } = plan.model;
   const replaced = [...host.placed.values()].filter(
@@ -64,16 +61,13 @@ export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): P
     const refusal = blockedBy(first.name, `is there, matches Replaces=${pattern}, and ${moves}`);
     return { type: 'refused', refusal };
   }
-  // Without a state of a unit, the leader could not see when it has ended.
+  // Until a unit has reported a state, the leader could not tell when it has stopped.
   const arriving = leaving.filter(({ name }) => snapshot.states.get(name)?.has(host.id) !== true);
   if (arriving.length === 0) return { type: 'occupied', moves };
   return { type: 'pending', units: arriving.map(({ name }) => name) };
 }
 
-/**
- * Replaced units that do not belong there but may still run. A refusal: why one of them may run for
- * long.
- */
+/** Lists the replaced units that are terminating on the host. Refuses if one may run for long. */
 function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refusal {
   const { replacements, snapshot, unreadableUnits } = plan.model;
   const ending = new Set<string>();
@@ -94,7 +88,7 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refus
   return [...ending].sort();
 }
 
-/** These units and all units on the host that follow them. */
+/** Returns these units and all units on the host that depend on them through `MachineOf=`. */
 function withFollowers(
   { model: { affinity } }: PlanState,
   units: readonly UnitSpec[],
@@ -111,7 +105,7 @@ function withFollowers(
   return [...leaving.values()].sort(byName);
 }
 
-/** Why one of the units cannot be moved, as the end of a sentence; null: all can be moved. */
+/** Returns why one of the units cannot be moved, as the end of a sentence, or else null. */
 function immovableReason(
   plan: PlanState,
   unit: UnitSpec,
@@ -128,8 +122,7 @@ function immovableReason(
 }
 
 /**
- * Tries to place the unit on this machine and the others elsewhere. A string: why that is
- * impossible, as the end of a sentence.
+ * Tries to fit the unit here and the others elsewhere. On failure, returns the end of a sentence.
  */
 function tryMoves(
   plan: PlanState,
@@ -145,8 +138,8 @@ function tryMoves(
 }
 
 /**
- * Finds other machines for a unit and its followers, without any other unit leaving for them; null:
- * not all can move. Changes nothing.
+ * Finds other machines for a unit and the units that depend on it, without further evictions.
+ * Returns null unless all of them can move. Changes nothing.
  */
 export function movesElsewhere(plan: PlanState, unit: UnitSpec, host: Host): Move[] | null {
   const leaving = withFollowers(plan, [unit], host);
@@ -186,7 +179,7 @@ function tryElsewhere(
   return stuck === undefined ? moves : { stuck };
 }
 
-/** Groups the units that have to move to the same machine, because one follows the other. */
+/** Groups the units that have to move to the same machine because of `MachineOf=`. */
 function groupsOf(plan: PlanState, units: readonly UnitSpec[]): UnitSpec[][] {
   const groups: UnitSpec[][] = [];
   for (const unit of units) {
@@ -201,7 +194,7 @@ function areTied({ model: { affinity } }: PlanState, a: UnitSpec, b: UnitSpec): 
   return affinity.of(a.name).includes(b.name) || affinity.of(b.name).includes(a.name);
 }
 
-/** The best other machine that takes the whole group without others leaving. */
+/** Returns the best other machine that takes the whole group without evictions. */
 function hostFor(plan: PlanState, group: readonly UnitSpec[], from: Host): Host | null {
   const [unit] = group;
   if (unit === undefined) return null;

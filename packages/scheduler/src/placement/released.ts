@@ -32,7 +32,7 @@ export function keepReleased(
   wanted.set(machine, assignment);
 }
 
-/** Whether the old copy of a timer, socket or path unit there would fail without this unit's file. */
+/** Whether a released timer, socket or path unit on that machine still needs this unit's file. */
 function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assignment): boolean {
   if (desiredState !== 'loaded') return false;
   const { affinity, snapshot } = plan.model;
@@ -45,9 +45,9 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
 }
 
 /**
- * Decides about released copies of a unit whose holder is present. They end when the unit is up
- * there. If the unit has failed there, a copy that still runs becomes the holder again. Nothing is
- * decided while musterd is stopped on the holder: its last report may be out of date.
+ * Resolves the released copies of a unit whose holder is present. They are removed once the holder
+ * is available. If the holder has failed, a running released copy becomes the holder again. Nothing
+ * happens while musterd is stopped on the holder, whose state may then be stale.
  */
 export function decideReleased(
   plan: PlanState,
@@ -80,7 +80,7 @@ function schedulableHost({ model }: PlanState, machine: string): Host | null {
   return host === undefined || host.rank < 0 ? null : host;
 }
 
-/** Makes a running copy the holder, instead of one that does not run. */
+/** Makes a running released copy the holder again, in place of the failed one. */
 function restoreHolder(
   plan: PlanState,
   {

@@ -48,8 +48,8 @@ function hasChanged({ model }: PlanState, name: string, stored: Assignment): boo
 }
 
 /**
- * Why the unit cannot have a port that it did not need before; null: it can. If several units want
- * a port at once, the oldest gets it. A unit that had the port before, or runs with it, keeps it.
+ * Returns a conflict over a port that the unit's new file adds, or null. If several units add a
+ * port at once, the oldest gets it. A unit that had the port before, or runs with it, keeps it.
  */
 function newPortConflict(
   plan: PlanState,
@@ -74,8 +74,8 @@ function newPortConflict(
 }
 
 /**
- * The unit needs more resources than before. Returns why the machine cannot provide them; null: it
- * can. If several units need more, the oldest are served first.
+ * Returns why the machine cannot meet the unit's increased needs, or null. If several units grow at
+ * once, the oldest are served first.
  */
 function growthShortage(
   plan: PlanState,
@@ -88,8 +88,7 @@ function growthShortage(
 }
 
 /**
- * Why the machine cannot provide those resources of which the unit needs more than before; null: it
- * can.
+ * Checks only the resources of which the unit needs more than before. Null if there is enough.
  * @param without - units whose reservations do not count
  */
 export function shortageAfterGrowth(
@@ -119,10 +118,7 @@ function isChangedOn(plan: PlanState, name: string, host: Host): boolean {
   return stored !== undefined && hasChanged(plan, name, stored);
 }
 
-/**
- * What the unit needed with the version of its file that is assigned; undefined: that version is
- * not stored any more.
- */
+/** Returns the resources of the assigned file version. Undefined if that is no longer stored. */
 function resourcesBefore(
   { model }: PlanState,
   { unit, hash }: Assignment,

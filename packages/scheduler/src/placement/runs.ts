@@ -5,15 +5,15 @@ import type { PlanState } from './plan-state.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
-/** Of a job with more runs than this, the oldest ones are forgotten. */
+/** The length of a job's run history. Older runs are dropped. */
 const maxRuns = 200;
 
 /**
- * Decides the runs of a job with `Once=yes`. A run is stored in the transaction that gives it to a
- * machine, and is valid only for that assignment and that boot. So no failure can make a second
- * machine, or a second boot, begin it.
+ * Decides the runs of a job with `Once=yes`. A run is stored in the transaction that assigns it,
+ * and is valid only for that assignment and that boot. So no failure can make a second machine, or
+ * a second boot, start it.
  * @param all - the assignments that the unit has after this plan
- * @returns these assignments with their runs, and the record if it changes
+ * @returns these assignments with their runs, and the `runs` record if it changes
  */
 export function decideRuns(
   plan: PlanState,
@@ -32,7 +32,7 @@ export function decideRuns(
   if (earlier !== null && !runs.has(earlier.run.content)) {
     const { run, assignment } = earlier;
     if (run.outcome !== 'open') runs.set(run.content, run);
-    // The option takes effect when that run has ended, so that its result is not lost.
+    // A new `Once=yes` takes effect only after the current run, so that its result is not lost.
     else if (all.some((next) => isStillLaunched(next, assignment))) {
       return { assignments: all.map((next) => (isHolder(next) ? assignment : next)) };
     } else runs.set(run.content, { ...run, outcome: 'lost' });
@@ -40,7 +40,7 @@ export function decideRuns(
   const assignments = all.map((next) => {
     const content = contentOf(snapshot, next);
     if (content === null) return next;
-    // A copy that is ending keeps its run, so that its machine can say what became of that.
+    // A copy that is stopping keeps its run, so that its machine can report the outcome.
     const isEnding = next.role === 'released' || next.isLeaving === true;
     if (isEnding) return { ...next, run: storedRun(snapshot, next) ?? null };
     const isDue = unit !== undefined && needsRun(unit, next, runs.get(content));
@@ -56,7 +56,7 @@ export function decideRuns(
   return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
 }
 
-/** Whether `decideRuns` has nothing to do for a unit with this assignment, whatever is reported. */
+/** Whether `decideRuns` has nothing to do for this assignment, whatever state is reported. */
 export function areRunsSettled(snapshot: ClusterSnapshot, unit: Unit, next: Assignment): boolean {
   const runs = snapshot.runs.get(unit.name)?.runs ?? [];
   if (runs.some(isUndecided)) return false;
@@ -70,14 +70,14 @@ export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
   return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
 }
 
-/** Lets the run be found with any later sandbox, also when the revision with its file has expired. */
+/** Adds the hash without the sandbox, so that the run is still found after the sandbox changes. */
 function withOwnContent(snapshot: ClusterSnapshot, run: Run, all: readonly Next[]): Run {
   const next = all.find((each) => contentOf(snapshot, each) === run.content);
   const ownContent = next && storedFacts(snapshot, next.unit, next.hash).ownContent;
   return ownContent == null ? run : { ...run, ownContent };
 }
 
-/** A run replaces those before it only when it is decided, because it may turn out never to begin. */
+/** Drops superseded runs. An undecided run supersedes none, because it may never start. */
 function withoutReplaced(runs: readonly Run[]): Run[] {
   const lastDecided = new Map(
     runs.flatMap((run, i) => (isUndecided(run) ? [] : [[run.content, i]])),
@@ -89,7 +89,7 @@ function isUndecided({ outcome }: Run): boolean {
   return outcome === 'open' || outcome === 'lost';
 }
 
-/** null: the file of the assignment does not have `Once=yes`. */
+/** Returns the content hash that identifies the job's runs. Null without `Once=yes`. */
 function contentOf(snapshot: ClusterSnapshot, { unit, hash }: Next): string | null {
   const facts = storedFacts(snapshot, unit, hash);
   return facts.isOnce ? runContentOf(snapshot, unit, facts) : null;
@@ -108,7 +108,7 @@ function needsRun(unit: Unit, next: Next, run: Run | undefined): boolean {
   return run === undefined || (run.rerun < (unit.rerun ?? 0) && next.restarts >= unit.restarts);
 }
 
-/** null: no agent could begin the run now, and it would be lost if the machine did not come back. */
+/** Returns null if no agent runs on the machine: the run would be lost if it never came back. */
 function newRun(
   { machines, revision }: ClusterSnapshot,
   { rerun = 0 }: Unit,
@@ -119,7 +119,7 @@ function newRun(
   return { id: revision, content, rerun, machine, bootId: present.bootId, outcome: 'open' };
 }
 
-/** Returns the run with what has become known of it. null: it is certain that it never began. */
+/** Updates a run's outcome from the reported state. Null if the run certainly never started. */
 function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]): Run | null {
   if (!isUndecided(run)) return run;
   const { snapshot } = plan.model;
@@ -140,7 +140,7 @@ function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]):
   return isAlive && isAssigned ? run : { ...run, outcome: 'lost' };
 }
 
-/** Finds the run of a job that has got `Once=yes` after it was launched, with no other change. */
+/** Reconstructs the run of a job whose only change since its launch is a new `Once=yes`. */
 function runWithoutOption(
   { model }: PlanState,
   unit: Unit,
@@ -156,7 +156,7 @@ function runWithoutOption(
   const state = answeringState(model, unit.name, machine);
   const words = { done: 'succeeded', failed: 'failed', open: 'open' } as const;
   const outcome = words[state === null ? 'open' : outcomeOf(state, assignment, facts)];
-  // The id is older than that of any run which this plan begins.
+  // This id is lower than that of any run which this plan starts.
   const id = snapshot.revision - 1;
   return { assignment, run: { id, content, rerun: 0, machine, bootId: '', outcome } };
 }

@@ -2,15 +2,16 @@ import { isActive } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 
-/** A run of a copy → when this leader first saw it, in boot-clock ms. */
+/** When this leader first saw each invocation of a copy up, in boot-clock ms. See `runKey`. */
 export type Arrivals = ReadonlyMap<string, number>;
 
 /**
- * Times `MinReadySec=` for one decision of the leader. The time of a copy begins when the first
- * decision asks for it, and anew after one that has not. A new leader thus only waits longer.
+ * Measures how long copies have been up, for `MinReadySec=`. Each decision has its own timer. A
+ * copy's time starts when a decision first asks for it, and is reset if one decision does not ask.
+ * A new leader therefore only waits longer.
  */
 export class UpTimer {
-  /** The input for the timer of the next decision. */
+  /** The start times that this decision asked for, as input for the next decision's timer. */
   readonly arrivals = new Map<string, number>();
   /** When the copies that have to wait will have been up for long enough, in boot-clock ms. */
   readonly deadlines: number[] = [];
@@ -29,14 +30,14 @@ export class UpTimer {
   }
 
   /**
-   * Whether a copy has been as it is for so long. A restart begins the time anew, even if no
+   * Whether the copy's current invocation has lasted `ms`. A restart resets the time, even if no
    * decision has seen the copy down.
    */
   hasLasted(snapshot: ClusterSnapshot, copy: Copy, ms: number): boolean {
     return this.hasRunLasted(runKey(snapshot, copy), ms);
   }
 
-  /** @param key - from `runKey` */
+  /** Like `hasLasted`, but for a key such as `runKey` returns. */
   hasRunLasted(key: string, ms: number): boolean {
     const since = this.since(key);
     if (this.#now >= since + ms) return true;
@@ -44,7 +45,7 @@ export class UpTimer {
     return false;
   }
 
-  /** Since when each decision has asked for this key, in boot-clock ms. */
+  /** Returns since when every decision has asked for this key, in boot-clock ms. */
   since(key: string): number {
     const since = this.#before?.get(key) ?? this.#now;
     this.arrivals.set(key, since);
@@ -57,7 +58,7 @@ interface Copy {
   readonly machine: string | null;
 }
 
-/** Returns the key of the copy's present run in `Arrivals`. */
+/** Returns the key in `Arrivals` for the copy's current file and invocation. */
 export function runKey(
   { units, assignments, states }: ClusterSnapshot,
   { unit, machine }: Copy,

@@ -6,8 +6,8 @@ import { assignmentsOf } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 
 /**
- * Decides `Assignment.wasUp` for an assignment that is about to be written. Later ones inherit it,
- * or each attempt would take down one more instance. A restart outside a rolling change drops it,
+ * Computes `Assignment.wasUp` for a new assignment. Later assignments inherit the flag, or else
+ * each attempt would take down one more instance. A restart outside a rolling change clears it,
  * which is how an operator accepts that the unit is skipped.
  */
 export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {
@@ -27,14 +27,14 @@ export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): b
     if (hasTurn) return isMarked || isActive(presentState(model, unit, machine));
     return isMarked && stored.restarts === next.restarts && stored.incarnation === next.incarnation;
   }
-  // In a move that stops the unit first, no machine reports it any more.
+  // A `stop-first` move has removed the unit's state, so ask the move whether the unit was up.
   const move: Partial<RequestedMove> | undefined = plan.activeMoves.get(unit);
   if (move !== undefined) return move.down?.includes(unit) !== true;
   return (
     isMarked ||
     earlier.some((each) => {
       const state = presentState(model, unit, each.machine);
-      // The states of a lost machine are gone. A service is taken to have been up there.
+      // A lost machine has no states. Assume that its launched services were up.
       return state === null
         ? each.desiredState === 'launched' && spec?.endsWhenDone !== true
         : isActive(state);

@@ -5,17 +5,17 @@ import { buildModel } from './incremental-model.ts';
 import { planPlacements } from './plan-placements.ts';
 import type { Plan } from '../placement/plan.ts';
 
-/** A part in which an incremental plan differs from the plan from scratch. */
+/** The first part in which an incremental plan differs from a plan computed from scratch. */
 export interface Difference {
   /** The plan from scratch, which is the correct one. */
   readonly plan: Plan;
   readonly part: string;
-  /** JSON, from the first difference on. */
+  /** The JSON of both parts, starting at the first character that differs. */
   readonly had: string;
   readonly wanted: string;
 }
 
-/** Decides every unit, whether it is settled or not. */
+/** Builds a new model and plans every unit, including the settled ones. */
 export function planFromScratch(
   snapshot: ClusterSnapshot,
   options: PlanOptions,
@@ -28,7 +28,7 @@ export function planFromScratch(
 
 const maxShown = 300;
 
-/** null: the plans are equal. */
+/** Returns the first difference between two plans, or null if they are equal. */
 export function difference(plan: Plan, correct: Plan): Difference | null {
   const before = partsOf(plan);
   for (const [part, wanted] of partsOf(correct)) {

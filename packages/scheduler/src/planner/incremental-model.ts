@@ -27,10 +27,7 @@ import { hasOtherContent, updateHostContents } from '../hosts/host-contents.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
 import { hasRestartToHandle } from '../turns/check-restarts.ts';
 
-/**
- * Builds the model of a snapshot from scratch. @param cache - gets all units, and loses those that
- * are gone
- */
+/** Builds the model of a snapshot from scratch, and updates the cache of parsed unit files. */
 export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Model {
   for (const name of cache.keys()) if (!snapshot.units.has(name)) cache.delete(name);
   return new IncrementalModel(cache).update(snapshot, allRecordsOf(snapshot));
@@ -48,16 +45,16 @@ export class IncrementalModel {
   readonly #specs = new Map<string, UnitSpec>();
   readonly #affinity = new AffinityGraph(this.#specs);
   readonly #unreadableUnits = new Map<string, string>();
-  /** Units whose file cannot be read → the problem. */
+  /** Maps each unit whose file cannot be read to the error. */
   readonly #unreadableFiles = new Map<string, string>();
   readonly #kept = new Set<string>();
   readonly #absent = new Set<string>();
   readonly #assigned = new SetsByKey();
-  /** machine → units that are assigned to it or that it reports. */
+  /** For each machine, the units that are assigned to it or that it reports. */
   readonly #known = new SetsByKey();
   readonly #instances = new SetsByKey();
   readonly #globals = new Set<string>();
-  /** Units that may have another version of their file on some machine. */
+  /** Units that may have an outdated version of their file on some machine. */
   readonly #outdated = new Set<string>();
   readonly #pending = new Map<string, UnitSpec>();
   readonly #pendingCache: UnitSpecCache = new Map();
@@ -72,7 +69,7 @@ export class IncrementalModel {
   #replacements = new ReplacementGraph(this.#specs);
   /** Units whose assignments and states have all been read in this update. */
   readonly #read = new Set<string>();
-  /** Units that may be settled, or not settled any more, after this update. */
+  /** Units for which `isSettled` has to be evaluated again in this update. */
   readonly #dirty = new Set<string>();
   /** Units that may have failed or recovered. */
   readonly #dirtyFailures = new Set<string>();
@@ -91,10 +88,10 @@ export class IncrementalModel {
     for (const machine of changed.machines) this.#readMachine(snapshot, machine);
     this.#readFiles(snapshot, changed.files);
     for (const name of changed.units) this.#readUnit(snapshot, name);
-    // A stored failure decides which file the units get.
+    // A stored failure of a rolling change affects which file its units get.
     for (const name of changed.changes)
       for (const unit of [name, ...this.#instances.of(name)]) this.#readUnit(snapshot, unit);
-    // The copies on present machines tell which unit file a unit has during a rolling change.
+    // During a rolling change, a unit's current file depends on which machines are present.
     const moved = [...changed.machines].flatMap((machine) => [...this.#known.of(machine)]);
     for (const name of new Set([...changed.assignments.keys(), ...moved])) {
       if (snapshot.units.get(name)?.rolling !== undefined) this.#readUnit(snapshot, name);
@@ -228,8 +225,8 @@ export class IncrementalModel {
   }
 
   /**
-   * A new file can make units readable, and a removed one unreadable. Files also tell which
-   * resources are in use where an older version runs.
+   * Handles added and removed unit files. They can make units readable or unreadable, and they
+   * define the resources that copies with an older version use.
    */
   #readFiles(snapshot: ClusterSnapshot, changed: ReadonlySet<string>): void {
     if (changed.size === 0) return;
@@ -260,8 +257,8 @@ export class IncrementalModel {
     this.#updateUnreadable(name);
     this.#markDirty(name);
     const spec = typeof read === 'object' ? withStickyOf(this.#pending.get(name), read) : undefined;
-    // The file is the same as before. An unreadable unit is always processed, and so is a rolling
-    // change, in which machines have different files.
+    // Skip a unit whose spec is unchanged, unless a rolling change gives its copies different
+    // files.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
     this.#setSpec(name, spec);
@@ -310,7 +307,7 @@ export class IncrementalModel {
     }
   }
 
-  /** Updates what a machine has of a unit. */
+  /** Updates the indexes and the host for one unit on one machine. */
   #readPlace(snapshot: ClusterSnapshot, name: string, machine: string): void {
     const assignment = snapshot.assignments.get(name)?.get(machine);
     const state = snapshot.states.get(name)?.get(machine);
@@ -322,18 +319,14 @@ export class IncrementalModel {
     const rivals = portUsers(host.hostResources, name);
     updateHostContents(host, snapshot, { name, unit: this.#specs.get(name) });
     if (hasOtherContent(snapshot, name, machine)) this.#outdated.add(name);
-    // The state of a unit can decide who keeps a port. Units with the same port are therefore
-    // checked again.
+    // A unit's state can decide who keeps a port, so check the units with the same port again.
     rivals.push(...portUsers(host.hostResources, name));
     for (const rival of rivals) this.#dirty.add(rival);
     const now = host.placed.get(name);
     if (now !== before) this.#markNeighboursDirty(host, [before, now]);
   }
 
-  /**
-   * A unit that arrives or leaves can cause or end a conflict, so all units of that machine are
-   * checked again.
-   */
+  /** Marks all units of the host as dirty if the added or removed unit may affect a conflict. */
   #markNeighboursDirty(host: Host, changed: readonly (UnitSpec | undefined)[]): void {
     const hasConflicts = changed.some((unit) => unit !== undefined && unit.conflicts.length > 0);
     if (!hasConflicts && host.withConflicts.size === 0) return;

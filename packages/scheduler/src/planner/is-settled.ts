@@ -10,12 +10,11 @@ import { failuresOf } from '../placement/failures.ts';
 import { areRunsSettled } from '../placement/runs.ts';
 
 /**
- * Whether a plan has nothing to do for a unit, whatever it decides about others, except those that
- * it follows. Most units are settled, and a plan skips them. A wrong `false` only costs time.
+ * Whether a plan can skip the unit, unless one of its `MachineOf=` peers moves. Most units are
+ * settled. A wrong `false` only costs time.
  *
- * The answer depends on the unit's own records, on the other units of its machines, on where the
- * units are that it follows, and on which units have `Replaces=`. For a global unit it depends on
- * all machines.
+ * The result depends on the unit's own records, the other units on its machines, where its peers
+ * are, and which units have `Replaces=`. For a global unit it depends on all machines.
  */
 export function isSettled(model: Model, unit: Unit): boolean {
   const { specs, unreadableUnits, snapshot } = model;
@@ -36,7 +35,7 @@ export function isSettled(model: Model, unit: Unit): boolean {
   return isEnough && stored.every((assignment) => mayStay(model, { unit, spec, assignment }));
 }
 
-/** `Replaces=` can make a unit leave a machine on which it runs well. */
+/** Whether the unit replaces others or is replaced, which can evict even a healthy unit. */
 function hasReplacements({ replacements }: Model, { name, replaces }: UnitSpec): boolean {
   return replaces.length > 0 || replacements.replacersOf(name).length > 0;
 }

@@ -29,11 +29,9 @@ import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 
 /**
- * Decides where every unit of the cluster belongs. Pure: the same model gives the same plan. The
- * hosts of the model are changed: afterwards they are as the plan will have them.
- *
- * A unit stays where it is unless the plan can name a reason. Units with unreadable records are
- * left as they are.
+ * Decides where every unit of the cluster belongs. The same model gives the same plan, and its
+ * hosts are mutated to match the plan. A unit stays where it is unless the plan can name a reason.
+ * Units with unreadable records are left as they are.
  */
 export function planPlacements(
   model: Model,
@@ -101,10 +99,7 @@ export function planPlacements(
   };
 }
 
-/**
- * Whether the unit should be on a machine, but has left one on which it still has to end, or takes
- * over from a predecessor.
- */
+/** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
 function isMoving(model: Model, { name, desiredState }: Unit): boolean {
   if (predecessorsOf(model.snapshot, name).length > 0) return true;
   return desiredState !== 'inactive' && model.snapshot.states.has(name) && !hasHolder(model, name);
@@ -121,7 +116,7 @@ function isHeld({ snapshot, hosts }: Model, name: string): boolean {
   return assignments.some((a) => a.role === 'holder' && hosts.has(a.machine));
 }
 
-/** Units of the previous plan that are still between two machines. */
+/** Keeps those relocations of the previous plan whose units are still between two machines. */
 function unfinishedRelocations(
   model: Model,
   before: ReadonlyMap<string, Relocation>,
@@ -135,8 +130,8 @@ function unfinishedRelocations(
 }
 
 /**
- * The units that this plan has to decide: those that are not settled, and all their followers,
- * because a unit that moves may take them along.
+ * Returns the units that are not settled or have an action due, and those that depend on them
+ * through `MachineOf=`, because a unit that moves may take them along.
  */
 function unitsToDecide(plan: PlanState): Unit[] {
   const { model, failing, turns, credentialTurns, checkRestarts, paused } = plan;
@@ -207,7 +202,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   const refuse = (host: Host): Refusal | null => rejectionReason(plan, unit, host);
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
-    // A quick check: as long as another machine takes the unit, the reason is not needed.
+    // Use the quick check first. The reason is needed only if no machine takes the unit.
     if (unit.replaces.length === 0 && isFull(unit, host)) continue;
     if (refuse(host) !== null) continue;
     addUnit(host, unit);

@@ -11,34 +11,34 @@ import type { Plan } from '../placement/plan.ts';
 import { AddressPlanner } from '../addresses/address-planner.ts';
 import { SteadyUsers } from '../turns/steady-users.ts';
 
-/** Planning this many units from scratch takes well under a second. */
+/** The most units for a full self-check. Planning this many takes well under a second. */
 const maxFullCheck = 20_000;
-/** In larger clusters, a check covers only this many units. */
+/** In larger clusters, each self-check covers only this many units. */
 const partialCheck = 5_000;
 
-/**
- * Makes plans from one view of the cluster. Each costs only as much as has changed since the one
- * before.
- */
+/** Makes plans from one view of the cluster. Each costs only as much as has changed. */
 export class Planner {
   readonly addresses = new AddressPlanner();
-  /** The timers of which a record has changed. `TimerUpdates` removes those that it is done with. */
+  /** The timer units with changed records. `TimerUpdates` removes those that it has handled. */
   readonly openTimers = new Set<string>();
   readonly #view: Pick<ClusterView, 'snapshot' | 'changed'>;
   readonly #cache: UnitSpecCache;
-  /** In larger clusters: the number of units that the last checks have covered. */
+  /** The index of the unit at which the next partial self-check starts. */
   #checkedTo = 0;
-  /** null: nothing has been read yet, or the last read failed. */
+  /** Null before the first read, and after a read or a self-check has failed. */
   #incremental: IncrementalModel | null = null;
   #steady: SteadyUsers | null = null;
 
-  /** @param cache - may be used again with the next view */
+  /** @param cache - may be reused with the next view */
   constructor(view: Pick<ClusterView, 'snapshot' | 'changed'>, cache: UnitSpecCache) {
     this.#view = view;
     this.#cache = cache;
   }
 
-  /** The current cluster. It is valid until the next call. @throws as `ClusterView.snapshot` */
+  /**
+   * Returns the model of the current snapshot. It is valid until the next call.
+   * @throws as `ClusterView.snapshot`
+   */
   read(): Model {
     const snapshot = this.#view.snapshot();
     const changed = this.#view.changed();
@@ -56,7 +56,7 @@ export class Planner {
     return model;
   }
 
-  /** @param model - from the latest `read`. It is not changed. */
+  /** Plans without changing the model, which has to come from the latest `read`. */
   plan(model: Model, options: PlanOptions): Plan {
     model.index.beginTrial();
     try {
@@ -67,12 +67,9 @@ export class Planner {
   }
 
   /**
-   * Compares a plan with one that is computed from scratch; null: they are equal. If they differ,
-   * the incremental model is discarded.
-   *
-   * In larger clusters, each check covers only some of the units, because a full one would take too
-   * long. It uses the incremental model. It therefore only finds units that are wrongly taken as
-   * settled.
+   * Compares a plan with one computed from scratch, and discards the incremental model if they
+   * differ. In large clusters a full check would take too long, so each call rechecks only some
+   * units, on the incremental model. That finds only units that are wrongly taken as settled.
    */
   check(model: Model, options: PlanOptions, plan: Plan): Difference | null {
     const found = difference(plan, this.#planFromScratch(model, options));

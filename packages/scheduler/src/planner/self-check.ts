@@ -12,10 +12,7 @@ export interface PlanCheckOptions {
 }
 
 const everyMs = 5 * 60_000;
-/**
- * The next check comes after at least this many times the duration of the last one: checks take 0.2
- * % of the time.
- */
+/** The pause after a check is at least this multiple of its duration, so checks take 0.2 %. */
 const minPauseFactor = 500;
 
 /**
@@ -24,7 +21,7 @@ const minPauseFactor = 500;
  */
 export class SelfCheck {
   readonly #options: PlanCheckOptions;
-  /** Boot-clock ms. */
+  /** When the next check is due, in boot-clock ms. */
   #next: number;
 
   constructor(options: PlanCheckOptions) {

@@ -1,35 +1,35 @@
 import type { EtcdMember, RebootTask } from '@muster/core';
 import type { Model } from '../model/model.ts';
 
-/** The facts that the steps of reboots are decided from. */
+/** The input for deciding the steps of reboots. */
 export interface RebootContext {
   readonly model: Model;
-  /** ms since the epoch. Only windows are compared with it. */
+  /** The current time in ms since the epoch, for update windows and timestamps. */
   readonly at: number;
-  /** Returns the members of etcd as they were a moment ago. null: they are not known. */
+  /** Returns the members of etcd as recently probed, or null if they are not known. */
   readonly members: () => readonly EtcdMember[] | null;
   /**
-   * Whether this condition was asked about in every decision for so long, by the leader's boot
-   * clock. With a new leader the time begins anew.
+   * Whether every decision has asked about this condition for `ms`, by the leader's boot clock. A
+   * new leader starts from zero.
    */
   readonly hasLasted: (condition: string, ms: number) => boolean;
-  /** Machines whose reboot this leader has seen end without success. The latest is last. */
+  /** Machines whose reboot this leader has seen end without success, the latest last. */
   readonly givenUp: readonly string[];
-  /** Machines that already needed their reboot when another one of their group passed its check. */
+  /** Machines whose pending OS update has already worked on another machine of their group. */
   readonly tried: ReadonlySet<string>;
 }
 
 /** The reboot of one machine. */
 export interface Reboot {
   readonly id: string;
-  /** For an update that has not begun, this is `waiting` and not stored. */
+  /** For an OS update that has not begun, this is a `waiting` task that is not stored. */
   readonly task: RebootTask;
 }
 
 export interface RebootDecision {
-  /** The task to store. null: it ends. Absent: it stays as it is. */
+  /** The task to store. Null ends the task, and undefined leaves it unchanged. */
   readonly next?: RebootTask | null;
-  /** Replaces `Maintenance.futileReboots`. Absent: that stays as it is. */
+  /** Replaces `Maintenance.futileReboots`. Undefined leaves that field unchanged. */
   readonly futileReboots?: readonly number[];
   /** The reason for the wait or for the step. */
   readonly why: string;

@@ -4,9 +4,9 @@ import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { decideStep } from './steps.ts';
 
 /**
- * Decides about each machine that has to reboot: first those that are under way, then the others in
- * the order in which they begin. Only the first step may be carried out, because the later ones
- * were decided without it.
+ * Decides the next step of each reboot: first of those in progress, then of the waiting ones in
+ * queue order. Only the first step may be carried out, because the later ones do not account for
+ * it.
  */
 export function decideReboots(context: RebootContext): (Reboot & RebootDecision)[] {
   const all = rebootsOf(context);
@@ -28,7 +28,7 @@ export function decideReboots(context: RebootContext): (Reboot & RebootDecision)
   const isRetry = ({ id, task }: Reboot): boolean =>
     task.isUpdate === true && context.givenUp.includes(id);
   for (const reboot of waiting) {
-    // Otherwise machines that are given up in turn would keep their zone ahead of all others.
+    // A retry yields, or machines that keep failing would keep their zone ahead of all others.
     const hasToYield =
       isRetry(reboot) && underWay.some(({ task }) => task.group === reboot.task.group);
     const decision: RebootDecision = hasToYield
@@ -63,7 +63,7 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
   return [...tasks].map(([id, task]) => ({ id, task }));
 }
 
-/** Reboots that users asked for come first, and abandoned ones last. The rest is by zone and name. */
+/** Sorts reboots that users requested first and abandoned ones last, then by zone and name. */
 function inOrder({ model, givenUp }: RebootContext, reboots: readonly Reboot[]): Reboot[] {
   const keyed = reboots.map((reboot) => {
     const { id, task } = reboot;

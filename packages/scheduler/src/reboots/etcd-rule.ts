@@ -1,12 +1,13 @@
 import { leaseBoundUnit, turnHolder } from '@muster/core/recovery';
 import type { Reboot, RebootContext } from './context.ts';
 
-/** The obstacle while the answers of the members are awaited. */
+/** The blocker that is reported until the members of etcd have been probed. */
 export const membersUnknown = 'it is not known yet which members of etcd answer';
 
 /**
- * Says why etcd cannot do without this machine now. null: it can, or never could.
- * @param others - the other reboots that count as under way, in any group
+ * Returns why rebooting this machine now would endanger etcd. Null if it would not, or if the
+ * cluster is too small ever to avoid that.
+ * @param others - the other reboots in progress, in any group
  * @param leaving - units that the drain will move to other machines
  */
 export function etcdObstacle(
@@ -26,12 +27,12 @@ export function etcdObstacle(
   const rest = voters.filter((member) => !here.includes(member.id));
   if (rest.length === voters.length) return null;
   const rival = others.find(({ task: other }) => {
-    // Two machines that are not well can be rebooted again in turn, as long as their members answer.
+    // Two unhealthy machines may be rebooted again in turn, as long as their members respond.
     if (task.isRepeated === true && other.state === 'checking') return false;
     return rest.some((member) => other.etcdMembers?.includes(member.id) === true);
   });
   if (rival !== undefined) return `${rival.id} is being rebooted, and has a member of etcd too`;
-  // etcd is the last to stop there, so that its member still answers.
+  // A member still responds while its machine shuts down, because etcd stops last.
   for (const { id: other, system, isShuttingDown } of snapshot.machines.values()) {
     const goesDown = other !== id && (isShuttingDown === true || system?.goesDown === true);
     if (goesDown && system?.etcdMembers?.length !== 0)

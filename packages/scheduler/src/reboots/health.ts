@@ -11,7 +11,7 @@ import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
 import { membersUnknown } from './etcd-rule.ts';
 
-/** Says why a machine is not well after its reboot. null: it is. */
+/** Returns why a machine is unhealthy after its reboot, or null if it is healthy. */
 export function ailment(context: RebootContext, reboot: Reboot): string | null {
   const machine = context.model.snapshot.machines.get(reboot.id);
   if (machine === undefined) return 'it is absent';
@@ -23,7 +23,7 @@ export function ailment(context: RebootContext, reboot: Reboot): string | null {
   );
 }
 
-/** Returns what has failed on a machine, so that its reboot is not blamed. null: not reported yet. */
+/** Lists the units that have failed on a machine before its reboot. Null if not reported yet. */
 export function failedUnits(model: Model, id: string): readonly string[] | null {
   const ofHost = model.snapshot.machines.get(id)?.system?.failedUnits;
   if (ofHost === undefined) return null;
@@ -83,8 +83,8 @@ function unitsOn({ hosts }: Model, id: string): string[] {
 }
 
 /**
- * The assignments stay as they are during a reboot, and do not say which units were up before it.
- * So a service that is skipped counts as failing. If it was skipped before too, it is not blamed.
+ * A skipped service counts as failing, because assignments do not say which units were up before a
+ * reboot. If it was skipped before too, `failedBefore` excuses it.
  */
 function isFailing(model: Model, name: string, id: string): boolean {
   const condition = conditionOn(model, name, id);

@@ -8,7 +8,7 @@ import {
 import type { Reboot, RebootContext } from './context.ts';
 import { ailment } from './health.ts';
 
-/** Says why an update is not wanted now. null: it is, or a user has asked for this reboot. */
+/** Returns why an OS update may not reboot the machine now. Null for a reboot by a user. */
 export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboot): string | null {
   if (task.isUpdate !== true) return null;
   const group = model.snapshot.updateGroups.get(task.group);
@@ -21,8 +21,8 @@ export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboo
 }
 
 /**
- * Says why a machine may not be taken out of service now, apart from etcd and its units.
- * @param others - the other reboots that count as under way
+ * Returns why a machine may not be taken out of service now, ignoring etcd and its units.
+ * @param others - the other reboots in progress
  */
 export function beginObstacle(
   context: RebootContext,
@@ -49,7 +49,7 @@ function groupObstacle(
   const { group, zone, isRepeated } = reboot.task;
   const others = all.filter(({ task }) => task.group === group);
   const [first] = others;
-  // A machine that is rebooted again has its slot. Two that are not well must not block each other.
+  // A repeated reboot already has its slot. Two unhealthy machines must not block each other.
   if (first === undefined || isRepeated === true) return null;
   const unwell = others.find((other) => isUnwell(context, other));
   if (unwell !== undefined) return `${unwell.id} is not well`;

@@ -4,7 +4,7 @@ import type { Model } from '../model/model.ts';
 import { nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Pause } from '../moves/triggered-jobs.ts';
 
-/** Returns the step that a reboot waits for among the jobs that stay on its machine. */
+/** Returns the next step in pausing the jobs that stay on a machine during its reboot. */
 export function pauseForReboot(model: Model, id: string, awaitsServices = true): Pause {
   return nextPause(model, triggeredJobs(model, model.assigned.get(id) ?? [], id), awaitsServices);
 }

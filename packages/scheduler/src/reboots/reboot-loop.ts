@@ -7,8 +7,8 @@ const maxFutileReboots = 3;
 export const loopProblem = `it was rebooted ${maxFutileReboots} times within a day, without a new version of the system or the kernel`;
 
 /**
- * Counts the reboot that a machine has just made, if an update has brought it nothing new.
- * @returns null: it does not count
+ * Records a finished update reboot that changed neither the OS nor the kernel version. Returns null
+ * for any other reboot.
  */
 export function countFutileReboot(
   { model, at }: RebootContext,

@@ -13,15 +13,15 @@ import type { Reboot } from './context.ts';
 export interface Forecast {
   /** The units that would go to other machines. */
   readonly leaving: ReadonlySet<string>;
-  /** Why one of the others would then keep the machine from rebooting. null: none would. */
+  /** Why one of the remaining units would then block the reboot. Null if none would. */
   readonly obstacle: string | null;
 }
 
 const wayOut = 'a reboot with --force stops it nevertheless';
 
 /**
- * Says which unit keeps a machine from rebooting. null: nothing can move, and the rest may go down.
- * Jobs that have a trigger are left to `pauseForReboot`.
+ * Returns which unit blocks a machine's reboot, or null if nothing more can move and the rest may
+ * go down. Jobs that have a trigger are left to `pauseForReboot`.
  */
 export function unitObstacle(model: Model, { id, task }: Reboot): string | null {
   const host = model.hosts.get(id);
@@ -39,7 +39,7 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   for (const departure of departures) {
     const { group } = departure;
     const failure = group.map(({ name }) => failed.get(name)).find((why) => why !== undefined);
-    // The other machines may have the update already, which would then break the unit here too.
+    // The other machines may already have the OS update, which would break the unit here too.
     if (failure !== undefined && !isForced)
       return `${group[0].name}: it does not run elsewhere (${failure})`;
     if (failure !== undefined) continue;
@@ -69,13 +69,13 @@ export function forecast(model: Model, { id, task }: Reboot): Forecast {
   return { leaving, obstacle };
 }
 
-/** A kept unit would not come back after the reboot, or would come back as the backup has it. */
+/** A kept unit blocks a reboot, because it would come back as the backup has it, or not at all. */
 function keptObstacle(model: Model, id: string): string | null {
   const name = [...model.kept].sort().find((each) => presentState(model, each, id)?.kept);
   return name === undefined ? null : `${name}: it is kept there since a restore; ${wayOut}`;
 }
 
-/** Whether a unit starts, or is a oneshot at work. */
+/** Whether a unit is starting, which includes a running oneshot. */
 export function isStarting(model: Model, name: string, id: string): boolean {
   const state = presentState(model, name, id);
   return state !== null && activityOf(state) === 'starting';
@@ -89,7 +89,7 @@ function jobsOn(model: Model, host: Host): ReadonlySet<string> {
   return new Set(triggeredJobs(model, host.placed.keys(), host.id).jobs.map(({ unit }) => unit));
 }
 
-/** The model is not changed. */
+/** Simulates the drain of a host, without changing the model. */
 function departuresFrom(
   model: Model,
   host: Host,
@@ -109,7 +109,7 @@ function departuresFrom(
   }
 }
 
-/** Says why the triggers among the units that do not leave cannot be stopped for the reboot. */
+/** Returns why the triggers that stay on the host cannot be paused for the reboot, or null. */
 function unpausable(model: Model, host: Host, leaving: ReadonlySet<string>): string | null {
   const staying = [...host.placed.keys()].filter((name) => !leaving.has(name));
   const { refusal } = triggeredJobs(model, staying, host.id);
@@ -122,7 +122,7 @@ interface Staying extends Pick<Forecast, 'leaving'> {
   readonly jobs: ReadonlySet<string>;
 }
 
-/** Says why units that do not leave may not go down with their machine. */
+/** Returns why units that stay on the machine may not go down with it, or null. */
 function refusalOf(departure: Departure, { id, budget, leaving, jobs }: Staying): string | null {
   if (departure.type === 'held')
     return `${departure.group[0].name}: ${departure.reason}; ${wayOut}`;

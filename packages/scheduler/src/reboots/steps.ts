@@ -15,20 +15,20 @@ import { pauseForReboot } from './pause-jobs.ts';
 import { countFutileReboot, loopProblem } from './reboot-loop.ts';
 import { forecast, unitObstacle } from './staying-units.ts';
 
-/** An update that has not got its machine down by then makes way for the next machine. */
+/** An OS update that has not rebooted its machine within this time yields to the next machine. */
 const giveUpMs = 3_600_000;
-/** A drained machine gives its slot back after so long, if it could not begin now. */
+/** A drained machine gives up its slot after etcd or its units have blocked it for this long. */
 const blockedLimitMs = 5 * 60_000;
-/** Stopped triggers run again when something else has held the reboot up for so long. */
+/** Paused triggers are resumed when something else has blocked the reboot for this long. */
 const pauseLimitMs = 10_000;
-/** A job that stays and is no oneshot may never end, and is waited for only so long. */
+/** The timeout for a running job that is not a oneshot, since it may never exit. */
 const serviceLimitMs = 15 * 60_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
 
 /**
- * Decides the next step of one reboot. The slot of a machine that may be down is never freed by
- * time: only its check, or an operator, ends its task.
+ * Decides the next step of one reboot. A timeout never frees the slot of a machine that may be
+ * down: only a passed health check or an operator ends its task.
  * @param others - all other reboots that are past `waiting`
  */
 export function decideStep(
@@ -47,7 +47,7 @@ export function decideStep(
     (isPermitted || machine === undefined) &&
     context.hasLasted(`${id} down ${task.since}`, rebootLimitMs);
   const limit = `${formatTimeSpan(rebootLimitMs)} after ${isPermitted ? 'its permission' : 'it vanished'}`;
-  // Without its permission a machine does not reboot, and may only have lost its lease.
+  // A machine does not reboot without permission, so it may only have lost its lease.
   const absence = isPermitted ? 'it is not back yet' : 'it is absent';
   const decision =
     machine === undefined || machine.system?.goesDown === true || machine.isShuttingDown === true
@@ -77,7 +77,7 @@ function booted(context: RebootContext, task: RebootTask, machine: Machine): Reb
   };
 }
 
-/** Says why the machine could not reboot after a drain, which therefore does not begin. */
+/** Returns what would block the reboot even after a drain, so that the drain does not begin. */
 function obstacleAfterDrain(
   context: RebootContext,
   reboot: Reboot,
@@ -103,7 +103,7 @@ function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]
   return { next: { ...task, state: 'draining', since: at, units }, why: 'it is next' };
 }
 
-/** Gives a machine that is still up its permission, and withdraws that when it no longer holds. */
+/** Permits a drained machine to reboot, and withdraws the permission if it no longer applies. */
 function prepare(
   context: RebootContext,
   reboot: Reboot,
@@ -114,7 +114,7 @@ function prepare(
   const { id, task } = reboot;
   const [failure] = task.isUpdate === true ? Object.values(task.failed ?? {}) : [];
   if (failure !== undefined && task.state === 'draining') {
-    // The machines before were checked without these units, so that the update may be the cause.
+    // The update may be the cause, because earlier machines were checked without these units.
     return withProblem(
       unpaused(task),
       '`musterctl reboot` goes on nevertheless',
@@ -126,7 +126,7 @@ function prepare(
   if (task.isUpdate === true && hasLasted(`${id} out`, giveUpMs)) {
     return { next: null, why: `it could not be rebooted within ${formatTimeSpan(giveUpMs)}` };
   }
-  // Machines that are only drained do not count, or two of them could wait for each other.
+  // Machines that are only draining do not count, or two of them could wait for each other.
   const down = others.filter((other) => other.task.state !== 'draining');
   const other =
     beginObstacle(context, reboot, down) ??
@@ -180,7 +180,7 @@ function awaitedJob({ model, hasLasted }: RebootContext, { id, task }: Reboot): 
   return pauseForReboot(model, id, !isOverdue).waitsFor;
 }
 
-/** Lets a machine that is drained wait, without keeping its jobs or other machines waiting too. */
+/** Makes a blocked reboot wait. After timeouts, resumes its jobs and gives up its slot. */
 function holdUp(
   context: RebootContext,
   reboot: Reboot,
@@ -202,13 +202,13 @@ function unpaused({ pausesJobs: _pausesJobs, ...task }: RebootTask): RebootTask 
   return task;
 }
 
-/** Notes what has failed as early as possible, because anybody may reboot the machine meanwhile. */
+/** Records the failed units as early as possible, because anybody may reboot the machine. */
 function wait({ model }: RebootContext, { id, task }: Reboot, why: string): RebootDecision {
   const failedBefore = task.failedBefore === undefined ? failedUnits(model, id) : null;
   return failedBefore === null ? { why } : { next: { ...task, failedBefore }, why };
 }
 
-/** A machine does not use a permission that is older than one of its assignments. */
+/** Whether a unit was assigned after the permission, which the machine then does not use. */
 function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string): boolean {
   const permitted = snapshot.maintenance.get(id)?.modRevision ?? 0;
   return [...(hosts.get(id)?.placed.keys() ?? [])].some((name) => {
@@ -221,7 +221,7 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { id, task } = reboot;
   if (task.isLooping === true) return { why: loopRemedy(id) };
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
-  // A machine that is well only now and then is a problem too, but one short break is not.
+  // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
   const why = ailment(context, reboot);
   if (why !== null) {

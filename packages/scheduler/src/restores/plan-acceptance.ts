@@ -7,12 +7,11 @@ import { assignmentFor, sameAssignment } from '../placement/changes.ts';
 import { leftMachines } from '../placement/left-machines.ts';
 
 /**
- * Returns the changes that make the restored records fit what the machines run. When they are written,
- * it returns none. Pure.
+ * Returns the changes that reconcile the restored records with what the machines run. Pure.
  *
- * No unit is assigned here. A unit only loses the machines that do not run it, and the first plan
- * after the hold places it where its copy is. So a machine that claims a unit gets it, and with it
- * its credentials, only if all constraints of the unit allow that.
+ * It adds no assignment, and only removes those on machines that do not run the unit. The first
+ * plan after the hold then places the unit where its copy is. So a machine that claims a unit gets
+ * it, and with it its credentials, only if all constraints allow that.
  */
 export function planAcceptance(model: Model): PlacementChange[] {
   const { snapshot, kept } = model;
@@ -28,7 +27,7 @@ export function planAcceptance(model: Model): PlacementChange[] {
     const assign = staying.flatMap((each) => caughtUp(model, each, undos.get(unit)) ?? []);
     const home = homeOf(snapshot, relocation);
     const isSame = staying.length === stored.length && assign.length === 0 && !('home' in home);
-    // etcd would refuse the change for ever, because the snapshot lacks a revision to compare.
+    // Skip a unit with an unreadable record: without its revision, etcd would refuse forever.
     if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/${unit}`))) return [];
     const machines = staying
       .map(({ machine, role }) => ({ machine, role }))
@@ -69,9 +68,9 @@ function homeOf(
 }
 
 /**
- * Gives an assignment now what the first plan after the hold would give it. The agent then keeps a copy
- * that differs, and takes no counter for a request. A copy that runs the latest file of a rolling
- * change may have had its turn since the backup, so it gets that as well.
+ * Updates an assignment now as the first plan after the hold would. The agent then keeps a copy
+ * that differs, and does not mistake a changed counter for a restart request. A copy that runs the
+ * latest file of a rolling change may have had its turn since the backup, so it gets that too.
  */
 function caughtUp(
   model: Model,
@@ -87,7 +86,7 @@ function caughtUp(
   if (undo !== undefined && running !== unit.hash && !isVetoed(snapshot, unit.name))
     return running === stored.hash ? null : undone(snapshot, stored, undo);
   if (!isBack) return null;
-  // This stop is a request, so its counter follows after the hold.
+  // A user stopped the unit during the hold. The counter for that is raised after the hold.
   if (isVetoed(snapshot, unit.name)) return stopped(stored);
   if (unit.rolling !== undefined && state?.hash !== unit.hash) return null;
   const { trees, isOnce } = storedFacts(snapshot, unit.name, unit.hash);
@@ -99,8 +98,8 @@ function caughtUp(
 }
 
 /**
- * Takes an undone file from a copy that does not run it. It would otherwise start with that file, here
- * or after a failover, and then wait for its turn. The first plan after the hold launches it.
+ * Reverts the assigned file of a copy that does not run the undone one, and would otherwise start
+ * with it, here or after a failover. The first plan after the hold launches the copy.
  */
 function undone(
   snapshot: ClusterSnapshot,

@@ -18,15 +18,15 @@ import type { UpTimer } from '../placement/up-timer.ts';
 
 export interface ReleasePlan {
   readonly release: readonly KeptCopy[];
-  /** Records that have had their effect. */
+  /** The release records that have taken effect, and can be deleted. */
   readonly remove: readonly Release[];
-  /** When to decide again, in boot-clock ms. null: when a record changes. */
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
 /**
- * Decides which kept copies are released now. The agent then carries out the assignment that it has,
- * so a release waits until the plan has nothing to change in the unit. Pure.
+ * Decides which kept copies are released now, so that their agents follow the assignments again. A
+ * release therefore waits until the plan has nothing left to change for the unit. Pure.
  * @param changing - the units that the plan of this snapshot changes
  * @param existed - kept units that this leader has seen with a record
  */
@@ -49,7 +49,7 @@ export function planReleases(
     .filter(({ unit }) => !mayBeCreated(snapshot, unit))
     .filter(({ unit, machine }) => {
       const state = snapshot.states.get(unit)?.get(machine);
-      // The machine of a unit that was destroyed during the hold may not have reported it as kept yet.
+      // If the unit was destroyed during the hold, its machine may not report it as kept yet.
       return state === undefined || (state.kept === undefined && snapshot.units.has(unit));
     });
   const asked = new Set<string>();
@@ -58,7 +58,7 @@ export function planReleases(
     const group = templateOf(copy.unit) ?? copy.unit;
     if (asked.has(group)) return false;
     asked.add(group);
-    // The timer has to hear of every copy, so that their times run side by side.
+    // Query the timer for every copy, without short-circuiting, so that their times overlap.
     return [...(model.instances.get(group) ?? [group])]
       .map((name) => isAtRest(model, name, timer))
       .every(Boolean);
@@ -67,7 +67,7 @@ export function planReleases(
   return { release, remove, wakeAt };
 }
 
-/** Until a rollout has noted a destroyed unit as written, only its release keeps that from creating it. */
+/** Whether a rollout would recreate a destroyed unit if its release record were deleted. */
 function mayBeCreated(snapshot: ClusterSnapshot, unit: string): boolean {
   if (snapshot.units.has(unit)) return false;
   return [...snapshot.projects.values()].some((project) => {
@@ -77,8 +77,8 @@ function mayBeCreated(snapshot: ClusterSnapshot, unit: string): boolean {
 }
 
 /**
- * A rolling change takes a copy without an assignment for a new one, which waits for no turn.
- * If it is kept and serves, the release has to wait instead.
+ * Whether a serving kept copy got its new file without a turn, because it had no assignment and
+ * looked new to the rolling change. Its release then has to wait instead.
  */
 function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   const unit = snapshot.units.get(copy.unit);
@@ -90,7 +90,7 @@ function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   return (own?.createRevision ?? Infinity) > copy.kept.acceptedAt;
 }
 
-/** Whether each copy has not begun its rolling change, or has been up for `MinReadySec=` since. */
+/** Whether each copy either awaits its turn, or has been up for `MinReadySec=` since it. */
 function isAtRest(model: Model, name: string, timer: UpTimer): boolean {
   const { snapshot } = model;
   const unit = snapshot.units.get(name);
@@ -116,21 +116,21 @@ function isDue(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): b
   const unit = snapshot.units.get(copy.unit);
   const own = snapshot.assignments.get(copy.unit)?.get(copy.machine);
   const isSame = keptDifference(snapshot, copy) === null;
-  // Without an agent the machine gets no assignment, and would stop the unit when the agent is back.
+  // Without an agent the machine gets no assignment, and would stop the unit on its return.
   if (snapshot.machines.get(copy.machine)?.awaySince !== null) return false;
   if (own === undefined) {
     const isGlobal = storedFacts(snapshot, copy.unit, unit?.hash ?? '').isGlobal;
     if (!isGlobal && isLeftOver(snapshot, copy, isChanged)) return true;
-    // A copy that is as the cluster wants it waits for its assignment, and keeps its process.
+    // A copy that matches the cluster's record waits for its assignment, so that it keeps running.
     return isChanged && !isSame;
   }
   if (!isChanged || own.role !== 'holder') return false;
   if (!isHolder(own) || unit === undefined) return true;
-  // The agent itself knows when a job with `Once=yes` has ended, and hands its result on.
+  // For a job with `Once=yes`, the agent detects the end itself, and reports the result.
   return !waitsForTurn(unit, own) && (!isSame || own.run === undefined);
 }
 
-/** Whether the copy is one too many, as after any failover: nothing is lost when it ends. */
+/** Whether the copy duplicates one on another machine, so that stopping it loses nothing. */
 function isLeftOver(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): boolean {
   const holder = otherHolder(snapshot, copy);
   if (holder === undefined) return false;
@@ -138,7 +138,7 @@ function isLeftOver(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolea
   if (holder.hash !== copy.hash) return false;
   if (copy.kept.desiredState === 'loaded' && holder.desiredState === 'launched') return true;
   const { restore } = snapshot;
-  // The machine was not back when the hold ended, and the unit has left it since.
+  // The machine was still absent when the hold ended, and the unit has failed over since.
   const isLate = restore !== null && restore.late?.includes(copy.machine) === true;
   return isLate && (holder.createRevision ?? 0) > restore.modRevision;
 }

@@ -30,11 +30,11 @@ import { UpTimer } from '../placement/up-timer.ts';
 import type { Arrivals } from '../placement/up-timer.ts';
 
 export interface StepOptions {
-  /** Boot-clock ms. */
+  /** The current time, in boot-clock ms. */
   readonly now: number;
-  /** ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly at: number;
-  /** From the previous decision about this project. */
+  /** Since when each copy has been up, from the previous decision about this project. */
   readonly arrivals: Arrivals;
 }
 
@@ -42,16 +42,16 @@ interface Readiness {
   readonly arrivals: Arrivals;
   /** Changed units that have not been up for `MinReadySec=`. */
   readonly unproven: ReadonlySet<string>;
-  /** When the next of them will have been, in boot-clock ms. Infinity: none of them is up. */
+  /** When the next of those units will be available, in boot-clock ms. Infinity if none is up. */
   readonly wakeAt: number;
 }
 
-/** A unit that no agent has gets this long to be placed, before the rollout goes on without it. */
+/** How long a rollout waits for a unit to reach a machine with an agent, before skipping it. */
 const placementMs = 2_000;
 
 /**
- * Decides the next write of a rollout that is not complete: first the homes of heirs, the units and
- * `written`, then, when all of them are up, the units that have to go, and at last `done`. Pure.
+ * Decides the next write of an unfinished rollout. The order is: the homes of renamed units, the
+ * units, `written`, then (once all are up) the removal of dropped units, and finally `done`. Pure.
  */
 export function nextStep(
   snapshot: ClusterSnapshot,
@@ -68,7 +68,7 @@ export function nextStep(
     ...readiness.unproven,
     ...owedRuns(snapshot, project, revision, scope).keys(),
   ]);
-  // Only the end of its rolling change rules out that a crash of a unit is about to be stored.
+  // Wait until a unit's rolling change ends, because a crash may still be recorded until then.
   const onTrial = changed.filter(
     (unit) => isInOpenChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
   );
@@ -124,7 +124,7 @@ function writingStep(
   return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
 }
 
-/** An heir has its home before it exists, so that no leader can place it elsewhere. */
+/** A renamed unit gets its home before it is created, so that no leader places it elsewhere. */
 function homeWrites(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
@@ -158,13 +158,13 @@ function canariesOf(
     const { isOneshot, requirements } = storedFacts(snapshot, name, hash);
     if (isOneshot || requirements.replacement.canaryMs <= requirements.availability.minReadyMs)
       return false;
-    // A global unit that no machine has would be waited for in vain.
+    // Do not wait for a global unit that no machine takes.
     const { state, machines } = unitProgress(snapshot, unit);
     return state !== 'skipped' || machines.length > 0;
   });
 }
 
-/** @param canaries - those of the units that are unproven until one of their group has lasted */
+/** @param canaries - units that are unavailable until one of their group has lasted `CanarySec=` */
 function readinessOf(
   snapshot: ClusterSnapshot,
   units: readonly Unit[],
@@ -179,7 +179,7 @@ function readinessOf(
       return timer.hasLasted(snapshot, { unit: name, machine: null }, placementMs);
     if (state !== 'done' || desiredState !== 'launched') return state === 'done';
     const { minReadyMs } = storedFacts(snapshot, name, hash).requirements.availability;
-    // The timer has to hear of every copy, so that their times run side by side.
+    // Query the timer for every copy, without short-circuiting, so that their times overlap.
     return machines
       .map((machine) => timer.hasLasted(snapshot, { unit: name, machine }, minReadyMs))
       .every(Boolean);

@@ -17,13 +17,13 @@ import type {
 } from '@muster/core';
 import { isVetoed, keptCopiesOf, orderedAt } from '@muster/core/recovery';
 
-/** The record that a revision gives a unit. Its author counts as the one who changed the unit. */
+/** Builds the write of a unit for a project revision, whose author becomes the unit's origin. */
 export function writeOf(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
   wanted: DueUnit,
 ): UnitWrite {
-  // A stop during the hold after a restore is newer than a revision of the backup.
+  // A stop during the hold after a restore takes precedence over a revision from the backup.
   const isNewer = (wanted.current?.modRevision ?? 0) > orderedAt(snapshot, revision);
   const veto = isNewer && isVetoed(snapshot, wanted.name) ? wanted.current : null;
   const due = veto === null ? wanted : { ...wanted, desiredState: veto.desiredState };
@@ -45,7 +45,7 @@ export function writeOf(
   };
 }
 
-/** `Unit.restarts` says why a stop is counted. */
+/** Returns the unit's counters. A stop increments `Unit.restarts`, whose comment says why. */
 function countsOf({ current, desiredState }: DueUnit): UnitCounts {
   if (current === null) return { restarts: 0 };
   const { restarts, perMachine, desiredState: before } = current;
@@ -54,7 +54,7 @@ function countsOf({ current, desiredState }: DueUnit): UnitCounts {
   return perMachine === undefined ? { restarts } : { restarts, perMachine };
 }
 
-/** A unit that is added, started or stopped with a file that has failed does not get that file. */
+/** Keeps a file that has failed a rolling change from a unit that is added, started or stopped. */
 function heldBack(
   snapshot: ClusterSnapshot,
   { name, current, hash, desiredState }: DueUnit,
@@ -73,10 +73,10 @@ function rollingOf(
   id: string,
 ): Pick<Unit, 'rolling'> {
   if (desiredState !== 'launched') return {};
-  // Kept copies run, whatever the record says.
+  // A kept copy may be serving whatever the record says, so its update has to be a rolling one.
   if (keptCopiesOf(snapshot, name).some((copy) => copy.hash !== hash && isServing(copy)))
     return { rolling: { id } };
-  // A new instance does not wait. But if it fails, the others of its change keep their old file.
+  // A new instance joins the change without waiting, so that its failure halts the others.
   if (current === null) return templateOf(name) === null ? {} : { rolling: { id } };
   if (current.desiredState !== 'launched') return {};
   if (current.hash !== hash) return { rolling: { id } };

@@ -18,40 +18,40 @@ interface Parts {
 export interface HostStep {
   readonly writes: readonly {
     readonly host: string;
-    /** null removes it. */
+    /** Null deletes the record. */
     readonly record: RouteHost | null;
     readonly expect: Revision;
   }[];
-  /** When to decide again if no record changes, in boot-clock ms; null: not necessary. */
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
-/** By host: a time in boot-clock ms that holds while the record has this mod revision. */
+/** A deadline in boot-clock ms for each host, valid while its record has this mod revision. */
 type Times = Map<string, { readonly revision: Revision; readonly at: number }>;
 
-/** A host that comes back within this time needs no new certificate. */
+/** An unused host's record is kept for this long, so that a return needs no new certificate. */
 const unusedMs = 3_600_000;
 const againMs = 1_000;
-/** Each write is a transaction of its own, and placements wait for them. */
+/** The most writes in one pass. Each is a transaction of its own, and delays placements. */
 const maxWrites = 50;
-/** With this many units and hosts, a plan of all hosts takes longer than the rest of a pass. */
+/** From this many units and hosts on, planning is throttled, as it would dominate each pass. */
 const manyRecords = 500;
 
 /** Keeps the records `route/<host>` up to date, for one term of a leader. */
 export class HostUpdates {
   readonly #parts: Parts;
   #removals: Times = new Map();
-  /** A write is not repeated at once, because the snapshot may only lack its result. */
+  /** Delays retries, because the snapshot may just not show the last write yet. */
   readonly #retries: Times = new Map();
   #hasFailed = false;
-  /** Until this time in boot-clock ms, only a change of a routed address causes another plan. */
+  /** Until this time in boot-clock ms, planning is skipped unless a routed address changes. */
   #restsUntil = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** The parameters are those of `planHosts`. */
+  /** Decides which records to write now. The parameters are those of `planHosts`. */
   decide(
     snapshot: ClusterSnapshot,
     routed: ReadonlySet<string>,
@@ -68,7 +68,7 @@ export class HostUpdates {
     const before = this.#removals;
     this.#removals = new Map();
     let wakeAt: number | null = null;
-    // A record that cannot be read may name any host.
+    // Remove nothing while a record is unreadable, because it may refer to any host.
     for (const { host, modRevision: revision } of snapshot.corrupt.length > 0 ? [] : plan.unused) {
       const known = before.get(host);
       const at = known?.revision === revision ? known.at : now + unusedMs;

@@ -12,14 +12,14 @@ export interface HostPlan {
   readonly unused: readonly RouteHost[];
 }
 
-/** A path in the address of a copy. */
+/** A route path that a copy's address publishes, and whether that copy is up. */
 interface CopyPath extends RoutePath {
   readonly isUp: boolean;
 }
 
 /**
- * Decides the owner and the paths of each host. Pure.
- * @param routed - has to include each unit that uses a host
+ * Decides the owning project and the paths of each host name in `Route=`. Pure.
+ * @param routed - has to include each unit that has a route
  * @param changes - the addresses that are written after this plan
  */
 export function planHosts(
@@ -29,7 +29,7 @@ export function planHosts(
 ): HostPlan {
   const allUses = hostUses(snapshot, routed);
   const allCopies = copyPaths(snapshot, routed, changes);
-  // The time decides only which certificate a host has, and not whether it has one.
+  // Any time will do: it affects which certificate a host gets, but not whether it has one.
   const certificateOf = certificateFinder(snapshot.credentials, 0);
   const writes: RouteHost[] = [];
   const unused: RouteHost[] = [];
@@ -62,13 +62,13 @@ function isLoaded(
   );
 }
 
-/** An owner keeps a host while it uses it. Then the host goes to the owner of its oldest unit. */
+/** A project keeps a host while it uses it. Then the project with the oldest unit gets it. */
 function ownerOf(
   { units, corrupt }: ClusterSnapshot,
   stored: RouteHost | undefined,
   uses: readonly HostUse[],
 ): string | null {
-  // A record that cannot be read may be a unit of the owner.
+  // An unreadable record may be a unit of the current owner, so keep the owner then.
   const isKept = corrupt.length > 0 || uses.some(({ project }) => project === stored?.project);
   if (stored !== undefined && isKept) return stored.project;
   const age = ({ unit }: HostUse): number => units.get(unit)?.createRevision ?? Number.MAX_VALUE;
@@ -76,7 +76,7 @@ function ownerOf(
   return (known.sort((a, b) => age(a) - age(b))[0] ?? stored)?.project ?? null;
 }
 
-/** Whether the use is in the file that the unit's copies have, or are going to get. */
+/** Whether the route comes from the file that the unit's copies have, or are going to get. */
 function isInForce(snapshot: ClusterSnapshot, { unit: name, source }: HostUse): boolean {
   const unit = snapshot.units.get(name);
   if (unit === undefined || keptCopiesOf(snapshot, name).length > 0) return false;
@@ -85,8 +85,8 @@ function isInForce(snapshot: ClusterSnapshot, { unit: name, source }: HostUse): 
 }
 
 /**
- * A new path takes requests from a shorter one that has copies only when one of its own is up. It then
- * stays while a file or an address has it, so that no other unit gets the requests of a stopped one.
+ * Chooses a host's paths. A new path takes over from a served prefix only once it has a copy up. It
+ * stays while a file or address has it, so that no other unit gets a stopped unit's requests.
  */
 function pathsOf(
   stored: readonly RoutePath[],
@@ -104,21 +104,21 @@ function pathsOf(
     .sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** Turning HTTPS on must not take a path off the air until the host has a certificate. */
+/** Keeps plain HTTP for a path that switches to HTTPS, until the host has a certificate. */
 function withPlainPast(next: RoutePath, stored: readonly RoutePath[]): RoutePath {
   const before = stored.find(({ path }) => path === next.path);
   const wasPlain = before !== undefined && (before.isPlain || before.wasPlain === true);
   return wasPlain && !next.isPlain ? { ...next, wasPlain } : next;
 }
 
-/** Returns path → `isPlain`. If units disagree, HTTPS wins. */
+/** Maps each path to whether it is plain HTTP. If units disagree, HTTPS wins. */
 function schemes(paths: readonly RoutePath[]): Map<string, boolean> {
   const byPath = new Map<string, boolean>();
   for (const { path, isPlain } of paths) byPath.set(path, isPlain && byPath.get(path) !== false);
   return byPath;
 }
 
-/** Returns host → its paths in the addresses, as these are after the changes. */
+/** Returns the paths that the addresses publish for each host, once the changes are applied. */
 function copyPaths(
   { addresses }: ClusterSnapshot,
   routed: ReadonlySet<string>,

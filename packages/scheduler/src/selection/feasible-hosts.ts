@@ -3,8 +3,8 @@ import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 
 /**
- * Hosts that may be able to take all of these units, in the order of their load. The caller has to
- * check each. While it iterates, it has to undo every placement that it tries.
+ * Returns the candidate hosts for a group of units, by load. The caller has to check each host, and
+ * has to undo every placement that it tries while it iterates.
  */
 export function hostsFor(
   { model }: { readonly model: Model },

@@ -9,7 +9,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 
-/** Why a machine cannot take all units of the group without others leaving; null: it can. */
+/** Returns why a machine cannot take the whole group without evictions, or null if it can. */
 export function groupRejectionReason(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
@@ -34,7 +34,7 @@ export function fittingUnits(
   const fitting: UnitSpec[] = [];
   const placed: string[] = [];
   for (const group of groups) {
-    // A quick check first: of many similar units most do not fit, and the reason is not needed.
+    // Use the quick check first, because most units do not fit and no reason is needed.
     if (group.some((unit) => isFull(unit, host))) {
       if (fitting.length === 0) break;
       continue;
@@ -49,9 +49,7 @@ export function fittingUnits(
   return fitting;
 }
 
-/**
- * Whether the machine can take all groups together without others leaving. The host is not changed.
- */
+/** Whether the machine can take all groups without evictions. The host is not changed. */
 export function canTakeAll(
   context: { readonly model: Model },
   groups: readonly (readonly UnitSpec[])[],
@@ -71,10 +69,7 @@ export function canTakeAll(
   return fits;
 }
 
-/**
- * Places a group on the host.
- * @returns the names of the units that were placed. After a refusal none was placed.
- */
+/** Places a whole group on the host and returns the added names, or places nothing and refuses. */
 function placeGroup(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
@@ -98,7 +93,7 @@ function placeGroup(
   return placed;
 }
 
-/** Why a machine cannot take a unit with `Replaces=` if no unit leaves for it; null: it can. */
+/** Returns why a unit with `Replaces=` cannot be placed here without evictions, or else null. */
 function preemptionObstacle(
   context: { readonly model: Model },
   unit: UnitSpec,

@@ -12,32 +12,26 @@ import type { Model } from '../model/model.ts';
  */
 export interface Score {
   readonly host: Host;
-  /**
-   * -1: the unit has not failed there. Otherwise the position of its failure there, 0 for the
-   * earliest.
-   */
+  /** The index of this machine among those where the unit failed, earliest first, or else -1. */
   readonly failedOn: number;
-  /** 0: a copy of the unit runs there. 1: other units are leaving there for it. 2: neither. */
+  /** 0 if a copy of the unit runs there, 1 if other units are being evicted for it, or else 2. */
   readonly existingCopy: number;
-  /**
-   * Followers of the unit there, as a negative number. On any other machine it would be without
-   * them.
-   */
+  /** The negated number of units there whose `MachineOf=` names this unit. */
   readonly followers: number;
-  /** 1: musterd cannot write to a disk there, so the unit probably cannot either. */
+  /** 1 if musterd cannot write to a disk there, so that the unit probably cannot either. */
   readonly disk: number;
-  /** 1: the plan of a rollout has named another machine. */
+  /** 1 if a rollout has planned the unit for another machine. */
   readonly unplanned: number;
-  /** Conditions of `PreferMetadata=` that are not met, and of `AvoidMetadata=` that are met. */
+  /** The number of unmet `PreferMetadata=` and met `AvoidMetadata=` conditions. */
   readonly preference: number;
-  /** Units there that match `AvoidUnits=`. */
+  /** The number of units there that match `AvoidUnits=`. */
   readonly avoidedUnits: number;
   /**
-   * Units of its group on machines with the same value of the `Spread=` key; Infinity: the machine
-   * does not have the key.
+   * The number of units of its group on machines with the same value of the `Spread=` key. Infinity
+   * if the machine does not have the key.
    */
   readonly spread: number;
-  /** 1: the unit is being moved, and would have to move again when this machine reboots. */
+  /** 1 if the unit is being moved, and would have to move again when this machine reboots. */
   readonly reboot: number;
   /** The load by `loadOf`. It is negative if units are packed, so that the fullest machine wins. */
   readonly load: number;
@@ -47,9 +41,9 @@ export interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];
-  /** See `plannedMachine`. */
+  /** The machine that a rollout has planned for the unit. See `plannedMachine`. */
   readonly planned?: string | undefined;
-  /** For a move: the machines that wait for a reboot. */
+  /** The machines that wait for a reboot. Only moves set this. */
   readonly toReboot?: ReadonlySet<string>;
   readonly existingCopyOn?: (host: Host) => Score['existingCopy'];
   /** The smallest number that `existingCopyOn` can return. */
@@ -59,22 +53,16 @@ export interface Scored {
 export interface Scorer {
   /** The score of the host in its current state. */
   readonly of: (host: Host) => Score;
-  /**
-   * Whether `of(host)` would be better than this score. It is faster, because one number usually
-   * decides.
-   */
+  /** Whether `of(host)` beats this score. Faster than `of`, as the first field usually decides. */
   readonly isBetter: (host: Host, than: Score) => boolean;
   /**
-   * The best score that is possible, apart from load and id, as long as no unit is placed. A search
-   * can stop at a host that has it.
+   * The best possible score apart from load and id. A search can stop at a host that reaches it. It
+   * is valid until a unit is placed.
    */
   readonly optimum: Omit<Score, 'host' | 'load'>;
 }
 
-/**
- * A part of the score that can differ between hosts for this unit. The other parts are not
- * computed.
- */
+/** A field of the score that can differ between hosts for this unit. Others are not computed. */
 interface Term {
   readonly name: keyof Scorer['optimum'];
   readonly on: (host: Host) => number;
@@ -161,12 +149,12 @@ function termsFor(
   return terms;
 }
 
-/** Computes `Score.load`. `HostIndex` keeps the hosts sorted by it. */
+/** Returns the function that computes `Score.load`, by which `HostIndex` sorts the hosts. */
 export function loadScorer(snapshot: Model['snapshot']): (host: Host) => number {
   return isPacked(snapshot) ? (host) => -loadOf(host) : loadOf;
 }
 
-/** Negative: `a` is better. */
+/** Returns a negative number if `a` is better. */
 export function compareScores(a: Score, b: Score): number {
   return compareBeforeLoad(a, b) || compareLoad(a, b);
 }
@@ -192,11 +180,9 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
 }
 
 /**
- * Returns the best host; null: none can take the unit.
- * @param hosts - several lists, each sorted by load. Hosts with a smaller `existingCopy` come
- *   first.
- * @param takes - whether a host can take the unit. It is called only if the host would be the best
- *   so far.
+ * Returns the host with the best score, or null if none can take the unit.
+ * @param hosts - lists that are each sorted by load; those with a smaller `existingCopy` first
+ * @param takes - whether a host can take the unit; called only if it would be the best so far
  */
 export function bestOf(
   hosts: readonly Iterable<Host>[],
@@ -216,7 +202,7 @@ export function bestOf(
   return best?.host ?? null;
 }
 
-/** host → followers of the unit there; null: there are none. */
+/** Counts the units on each host whose `MachineOf=` names this unit. Null if there are none. */
 function followersOf(
   { name }: UnitSpec,
   { affinity, index }: Pick<Model, 'affinity' | 'index'>,
@@ -228,7 +214,7 @@ function followersOf(
   return counts.size === 0 ? null : counts;
 }
 
-/** For people: why the machine was chosen. It has to be called before the unit is placed there. */
+/** Tells users why the machine was chosen. Call it before the unit is placed there. */
 export function scoreReason(
   model: Pick<Model, 'snapshot' | 'affinity' | 'index'>,
   unit: UnitSpec,
@@ -256,7 +242,7 @@ function unmet({ prefer, avoid }: Preferences, { metadata }: Host): number {
   return count;
 }
 
-/** null: the unit has no group. */
+/** Scores hosts for `Spread=`. Null if the unit has no group to be spread with. */
 function spreadScorer(
   { name }: UnitSpec,
   spread: Spread,

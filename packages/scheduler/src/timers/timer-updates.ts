@@ -17,19 +17,19 @@ interface Parts {
 
 export interface TimerStep {
   readonly writes: readonly TimerWrite[];
-  /** When to decide again if no record changes, in boot-clock ms; null: not necessary. */
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
 /** An active timer without `Persistent=` is stored at most this often. */
 const restMs = 60_000;
-/** The same write is not repeated sooner, because the snapshot may only lack its result. */
+/** The retry delay of a write. Before that, the snapshot may just not show it yet. */
 const againMs = 2_000;
 
 /** Keeps the records `timer/<unit>` up to date, for one term of a leader. */
 export class TimerUpdates {
   readonly #parts: Parts;
-  /** These can be newer than the records, and outlast the states that they come from. */
+  /** The latest history of each timer. It can be newer than the record, and outlives the states. */
   readonly #histories = new Map<string, TimerHistory>();
   readonly #attempts = new Map<string, { readonly at: number; readonly expect: number }>();
   #hasFailed = false;
@@ -38,7 +38,7 @@ export class TimerUpdates {
     this.#parts = parts;
   }
 
-  /** @param open - the timers to look at; those whose records are right are removed from it */
+  /** @param open - the timers to check; those whose records are up to date are removed from it */
   decide(snapshot: ClusterSnapshot, open: Set<string>): TimerStep {
     const { clock } = this.#parts;
     const now = clock.monotonic();
@@ -53,7 +53,7 @@ export class TimerUpdates {
       const isSame =
         stored?.incarnation === record?.incarnation && sameTimer(stored, record ?? undefined);
       if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/timer/${unit}`))) {
-        // A stamp from the future counts later, and no record changes then.
+        // Keep checking a timer whose stamp is in the future: it becomes valid without any event.
         const isAhead = [...(snapshot.states.get(unit)?.values() ?? [])].some(
           ({ timer }) => (timer?.stamp ?? 0) > clock.now() + maxTimerSkewMs,
         );
@@ -88,7 +88,7 @@ export class TimerUpdates {
       this.#attempts.set(unit, { at: clock.monotonic(), expect });
   }
 
-  /** Sets `Assignment.stamp`. The changes are from the snapshot of the last `decide`. */
+  /** Adds each timer's last trigger time to its assignments, as of the last call of `decide`. */
   stamped(changes: readonly PlacementChange[]): readonly PlacementChange[] {
     return changes.map((change) => {
       const stamp = this.#histories.get(change.unit)?.stamp;

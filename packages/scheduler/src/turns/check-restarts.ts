@@ -10,9 +10,9 @@ import { holdersOf } from './turn-context.ts';
 const maxIntervalMs = 15 * 60_000;
 
 /**
- * Decides which copies are restarted now for `CheckRestartSec=`, or because their files were replaced.
- * A restarted copy keeps `Assignment.restartOf` until it is up again, so that any leader knows which
- * ones use up the `MaxUnavailable=` of their group. It has to run after the turns are decided.
+ * Decides which copies are restarted now for `CheckRestartSec=`, or because their files were
+ * replaced. A copy keeps `Assignment.restartOf` until it is up again, so that any leader can count
+ * it against `MaxUnavailable=`. This has to run after the turns are decided.
  */
 export function decideCheckRestarts(plan: PlanState): void {
   const { unhealthy, specs, instances } = plan.model;
@@ -37,7 +37,7 @@ export function hasRestartToHandle(model: Model, name: string): boolean {
 function decideGroup(plan: PlanState, names: readonly string[]): void {
   const { model } = plan;
   const holders = names.flatMap((name) => holdersOf(model, name));
-  // Another copy may take the place of an absent one, which must not claim it again on its return.
+  // Clear the mark on absent machines: another copy may use that restart slot meanwhile.
   for (const { unit, machine, restartOf } of holders)
     if (restartOf !== undefined && !model.hosts.has(machine))
       plan.checkRestarts.set(copyKey(unit, machine), null);
@@ -45,7 +45,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     ({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine),
   );
   const { rebalance, moves } = model.snapshot;
-  // A stored move ends when the assignment changes.
+  // Moving units are skipped, because changing their assignment would cancel the move.
   const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)].flatMap((m) => m.units);
   const taken = new Set(
     copies.filter((copy) => copy.restartOf !== undefined || isBeingStarted(plan, copy)),
@@ -72,7 +72,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
   }
 }
 
-/** Returns the invocation id of a run whose files were replaced, unless its restart is ordered. */
+/** Returns the id of an invocation whose files were replaced, unless its restart was requested. */
 function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment): string | null {
   const state = answeringState(model, unit, machine);
   const isReplaced = state?.problemDetails?.code === 'files-replaced';
@@ -84,15 +84,15 @@ function isRestartOver(plan: PlanState, copy: Assignment): boolean {
   const { unit, machine, restartOf } = copy;
   if (specOn(model, unit, machine)?.requirements.files === undefined)
     return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
-  // The old run goes on while its restart fails, as for another tree that cannot be fetched.
+  // The old invocation runs on while its restart is blocked, as by a tree that cannot be fetched.
   const state = answeringState(model, unit, machine);
   const isHeldUp = state?.problem != null && state.invocationId === restartOf;
   return !isHeldUp && isUpAgain(plan, copy);
 }
 
 /**
- * A restarted copy is up after one pass, and the others need two. If a common cause is over, they
- * get the time to show that before the next one is restarted.
+ * Whether a restarted copy has been up for two check intervals. It needs only one passing probe and
+ * the others need two, so this lets them recover from a shared outage without a restart.
  */
 function isUpAgain({ model, upTimer, options, deadlines }: PlanState, copy: Assignment): boolean {
   const { unit, machine } = copy;
@@ -104,9 +104,8 @@ function isUpAgain({ model, upTimer, options, deadlines }: PlanState, copy: Assi
 }
 
 /**
- * Returns the invocation id of a run that has been unhealthy for long enough; null: there is none.
- * A copy that was restarted in vain also waits for as long as it had been ailing before this run,
- * which doubles the interval.
+ * Returns the id of an invocation that has been unhealthy long enough for a restart, or null. The
+ * time that earlier invocations were unhealthy is added, which gives an exponential backoff.
  */
 function dueRun(
   { model, upTimer, options, deadlines }: PlanState,
@@ -129,7 +128,7 @@ function restartMsOf(model: Model, { unit, machine }: Assignment): number | null
   return specOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
 }
 
-/** Where musterd was stopped, the last report may be out of date. */
+/** Whether the copy can be restarted now. Where musterd is stopped, its state may be stale. */
 function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): boolean {
   const isRebooting = snapshot.maintenance.get(copy.machine)?.task?.state === 'rebooting';
   const hasAgent = (hosts.get(copy.machine)?.rank ?? -1) >= 0;

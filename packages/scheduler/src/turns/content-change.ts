@@ -13,7 +13,7 @@ import { textNeedsRestart } from '../model/rolling-units.ts';
 /** A musterd with a lower `recordVersion` restarts a unit for every change of its file. */
 const comparesFilesSince = 2;
 
-/** New content → hash of an old file → whether that change needs a restart. Each plan asks again. */
+/** Caches whether a change needs a restart, by the new spec and the hash of the old file. */
 const compared = new WeakMap<UnitSpec, Map<string, boolean>>();
 
 /** Whether the agent restarts this copy when it gets its turn. */
@@ -30,8 +30,8 @@ export function restartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assignme
 }
 
 /**
- * Whether the unit has to get its new content on another machine. If it only needs more than its
- * machine has left, and no other has enough, it stays, as it does in a change that is not rolling.
+ * Whether the unit has to move to get its new file. If the file only needs more resources than are
+ * left, and no other machine has enough, the unit stays, as it does in a non-rolling change.
  */
 export function needsOtherMachine(model: Model, next: UnitSpec, host: Host): boolean {
   if (unfitReason(model, next, host) !== null) return true;
@@ -44,8 +44,8 @@ export function needsOtherMachine(model: Model, next: UnitSpec, host: Host): boo
 }
 
 /**
- * Whether a later plan may evict a unit once this one has its new content here: a younger neighbour
- * that it does not tolerate any more, or the unit itself, because it follows another one now.
+ * Whether the new file may lead to an eviction from this host: of a unit that it conflicts with or
+ * replaces, or of the unit itself, because of a new `MachineOf=`.
  */
 export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
   const before = host.placed.get(next.name)?.requirements;
@@ -60,14 +60,14 @@ export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
   );
 }
 
-/** Whether the unit itself is stopped for its new content, and not only a neighbour. */
+/** Whether the new file stops the unit itself, rather than only evicting another unit. */
 export function interruptsItself(model: Model, next: UnitSpec, host: Host): boolean {
   const copy = model.snapshot.assignments.get(next.name)?.get(host.id);
   if (copy !== undefined && restartsCopy(model, next, copy)) return true;
   return model.affinity.peersOf(next).some((peer) => !host.placed.has(peer));
 }
 
-/** Whether the new content reserves other resources or ports than the present one. */
+/** Whether the new file reserves other resources or ports than the current one. */
 export function changesResources(next: UnitSpec, host: Host): boolean {
   return next.resourceKey !== null && next.resourceKey !== host.placed.get(next.name)?.resourceKey;
 }

@@ -5,10 +5,10 @@ import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { failedMoveOf } from './turn-context.ts';
 
-/** The end of the trial of a new value. */
+/** The decision whether a credential's new value is kept or rolled back. */
 export interface Verdict {
   readonly credential: Credential;
-  /** Why the former value comes back. Absent: the new one stays. */
+  /** Why the previous value is restored. Absent if the new one is kept. */
   readonly rollback?: string;
 }
 
@@ -16,8 +16,8 @@ export interface Verdict {
 const trialMs = 3_600_000;
 
 /**
- * Decides about the credentials that are on trial. The first copy that passes its check with the new
- * value ends the trial, and one that fails before that brings the former value back.
+ * Decides whether new credential values are kept. The first copy that passes its health check with
+ * a value confirms it. If a copy fails before that, the previous value is restored.
  * @param now - in ms since the epoch
  */
 export function decideTrials(model: Model, now: number): Verdict[] {
@@ -34,7 +34,7 @@ export function decideTrials(model: Model, now: number): Verdict[] {
       );
     const isOver = Math.abs(now - (credential.origin.at ?? 0)) > trialMs;
     if (hasPassed || isOver || checked.length === 0) return { credential };
-    // A successor that has failed is gone after the plan, and only the record of its move is left.
+    // A failed successor is withdrawn, so only the record of its move shows the failure.
     const failed = checked
       .filter((copy) => !requirementsOf(model, copy).replacement.refusesRollback)
       .find(
@@ -57,7 +57,7 @@ function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment) {
   return storedFacts(snapshot, unit, hash).requirements;
 }
 
-/** One crash is enough, as it is for `musterctl credential set`. */
+/** Counts even a single crash as a failure, as `musterctl credential set` does. */
 function hasFailed(model: Model, { unit, machine }: Assignment): boolean {
   const state = answeringState(model, unit, machine);
   return (

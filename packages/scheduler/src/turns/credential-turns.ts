@@ -17,23 +17,23 @@ import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 
 export interface CredentialTurns {
-  /** Copies that get the latest values now. */
+  /** The copies that get the latest credential values now. */
   readonly turns: ReadonlySet<CopyKey>;
-  /** Units that are not to be down, and get the values by a move. */
+  /** Units that may not be down, and so get the new values by moving to another machine. */
   readonly toMove: readonly string[];
-  /** Units that count as down, because they have not proven a change yet. */
+  /** Units that count as down, because they have not been up for long enough since a change. */
   readonly settling: ReadonlySet<string>;
-  /** unit → why one of its copies waits */
+  /** For each waiting unit, why one of its copies has to wait. */
   readonly obstacles: ReadonlyMap<string, Obstacle>;
 }
 
 /**
- * Decides which copies are restarted now for new values of their credentials. All copies that name
- * a credential form one queue, whatever their units, so that a wrong value takes down only one. The
- * progress is read from assignments and states, so that any leader goes on.
+ * Decides which copies are restarted now for new credential values. All copies that use a
+ * credential form one queue, even of different units, so that a wrong value takes down only one.
+ * The progress is read from assignments and states, so that any leader can continue.
  * @param context - its `turns` are those that rolling changes have got in the same plan
  * @param settling - units that count as down because of rolling changes
- * @param sample - saves time, but the obstacles are then incomplete
+ * @param sample - saves time, but the returned blockers are then incomplete
  */
 export function decideCredentialTurns(
   context: TurnContext,
@@ -48,16 +48,16 @@ export function decideCredentialTurns(
   return new Decision(context, settling).decide();
 }
 
-/** The reasons for which the copies that name one credential wait. */
+/** The blockers that apply to all copies which use one credential. */
 interface Queue {
-  /** A copy with the new value has failed, or is not proven yet. All others wait for this. */
+  /** Set if a copy with the new value has failed or is not available yet. It blocks all others. */
   trial: Obstacle | null;
-  /** A unit moves, is restarted or has lost its machine. Only copies that are up wait for this. */
+  /** Set if a unit is moving, restarting or unplaced. It blocks only copies that are up. */
   unrest: Obstacle | null;
 }
 
 class Decision {
-  /** These units wait for reasons of their own, so that those behind them may go first. */
+  /** Units that are up and not blocked by the queue. Units behind them may get a turn as well. */
   readonly passedOver: string[] = [];
   readonly #units: Pick<Sample, 'outdated' | 'usersOf'> & Partial<Sample>;
   readonly #context: TurnContext;
@@ -100,7 +100,7 @@ class Decision {
       .map((copy) => ({ copy, readiness: readinessOf(model, copy) }));
     const copies = (...kinds: readonly Readiness[]): Assignment[] =>
       waiting.filter(({ readiness }) => kinds.includes(readiness)).map(({ copy }) => copy);
-    // Of a global unit's obstacles, the last one is shown.
+    // A global unit can have several blockers. The last one that is set is shown.
     for (const { unit, machine } of copies('away'))
       this.#obstacles.set(unit, awayObstacle(model, machine));
     for (const { unit } of copies('working'))
@@ -125,7 +125,7 @@ class Decision {
   }
 
   /**
-   * A copy that is down never waits, so that the right value mends it.
+   * Gives a copy that is down its turn at once, because the new value may be the fix.
    * @param awaited - credentials for which running copies still have to be restarted
    */
   #decideIdle(copy: Assignment, awaited: ReadonlySet<string>): void {
@@ -134,7 +134,7 @@ class Decision {
     if (desiredState === 'launched' && !isAtRest(model, unit, machine)) {
       return this.#decideCopy(copy, null);
     }
-    // Nothing starts this copy, so an old failure would be blamed on the new value. It comes last.
+    // Nothing restarts this copy, so it goes last, or its failure would be blamed on the value.
     const isLast =
       hasFailedOn(model, unit, machine) &&
       newerCredentials(model, copy).some((name) => awaited.has(name));
@@ -146,7 +146,7 @@ class Decision {
       );
   }
 
-  /** A move may find no machine, and must not hold up the copies that need none. */
+  /** Sorts copies that need a move last, so that a move without a target blocks no others. */
   #movesLast(copies: readonly Assignment[]): Assignment[] {
     const rank = ({ unit }: Assignment): number => (mayBeDown(this.#model.specs.get(unit)) ? 0 : 1);
     return copies.toSorted((a, b) => rank(a) - rank(b));
@@ -187,7 +187,7 @@ class Decision {
     }
     const move = this.#successorFirst(copy);
     if (move !== null) return move;
-    // The copies of a global unit are its group, and the queue has all of them.
+    // A global unit needs no budget, because the queue already restarts its copies one by one.
     const refusal = isGlobal ? null : this.#budget.refusal(spec);
     if (refusal === null) return null;
     const limit = limitOf(spec.requirements);
@@ -200,7 +200,7 @@ class Decision {
     return move == null ? null : (this.#unlessRenewed(unit) ?? move);
   }
 
-  /** A move would give the unit its new file as well, out of turn. */
+  /** Blocks a move that would also give the unit its new file before its turn. */
   #unlessRenewed(unit: string): Obstacle | null {
     return renewalOf(this.#model, unit) === undefined ? null : busyObstacle(unit);
   }
@@ -209,7 +209,7 @@ class Decision {
     return this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
   }
 
-  /** A restart loads all new values, so the copy waits in the queue of each. */
+  /** Returns the first blocker among the copy's queues, since a restart loads all new values. */
   #queued(copy: Assignment, kind: keyof Queue): Obstacle | null {
     return this.#queuesOf(copy).find((queue) => queue[kind] !== null)?.[kind] ?? null;
   }
@@ -267,14 +267,14 @@ class Decision {
         obstacle ??= trialObstacle(unit);
       }
     }
-    // If the only copies with the new value are out of sight, it may have taken them down.
+    // If all copies with the new value are unreachable, the value may be the cause, so wait.
     return (
       obstacle ?? (isAnyProven || away === null ? null : { type: 'busy', reason: away.reason })
     );
   }
 }
 
-/** Whether the agent does not start the copy until a credential is set. It has tried no value. */
+/** Whether the copy cannot start because a credential is not set, so that it has tried no value. */
 function lacksCredential(model: Model, copy: Assignment): boolean {
   const details = answeringState(model, copy.unit, copy.machine)?.problemDetails;
   if (details?.code !== 'credential-not-set') return false;
@@ -283,8 +283,8 @@ function lacksCredential(model: Model, copy: Assignment): boolean {
 }
 
 /**
- * A copy that had failed with the previous value too counts, because both values may be wrong. The
- * failure of a unit that a user has stopped since does not count, nor that of a timer's job.
+ * Finds a copy that has failed with the new value, even if it failed with the previous one too.
+ * Units that a user has stopped since, and jobs of timers, do not count.
  */
 function failureOf(
   model: Model,
@@ -311,8 +311,8 @@ function isBetweenMachines(model: Model, name: string): boolean {
 }
 
 /**
- * Looks for a failed unit without a machine that may have had the value. A placement is written with
- * each assignment, so one that is older than the value shows that the unit had no turn with it.
+ * Finds a failed, unplaced unit that may have run with the new value. Each assignment rewrites the
+ * placement, so a placement older than the value shows that the unit never had it.
  */
 function unplacedFailureOf(
   model: Model,

@@ -12,8 +12,8 @@ import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
 /**
- * Gives copies of a global unit their turn. They count as its group for `MaxUnavailable=`.
- * @returns why the other copies wait; null: none does
+ * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
+ * @returns why the other copies wait, or null if none does
  */
 export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | null {
   const { model, turns } = context;
@@ -31,15 +31,15 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
     const away = all.find((copy) => waitsForTurn(unit, copy));
     return away === undefined ? null : awayObstacle(model, away.machine);
   }
-  // A mistake in `MachineMetadata=` would stop all copies at once.
+  // Hold the change if no machine matches: a typo in `MachineMetadata=` would stop all copies.
   if ([...model.hosts.values()].every((host) => machineMismatch(next, host) !== null)) {
     return { type: 'held', reason: 'no machine matches its new content' };
   }
   const withoutRestart = waiting.filter((copy) => !restartsCopy(model, next, copy));
   for (const { machine } of withoutRestart) turns.add(copyKey(name, machine));
-  // The others are decided by the next plan, in which these count as having the new content.
+  // The next plan decides the remaining copies, when these count as updated.
   if (withoutRestart.length > 0) return machineByMachine;
-  // The new file may be the reason why a machine is gone.
+  // Wait for an updated machine that has vanished, because the new file may be the cause.
   const unseen = changeOf(model.snapshot, name)?.trials.find((id) => {
     return all.some(
       (copy) => copy.machine === id && !copies.includes(copy) && !waitsForTurn(unit, copy),
@@ -64,7 +64,7 @@ function restartCopies(
     model,
     new Set(settling.map(({ machine }) => copyKey(name, machine))),
   );
-  // A copy that hangs in its start must not hold up the change that corrects it.
+  // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
   const size = updated.length + waiting.length;

@@ -10,16 +10,16 @@ import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { Obstacle } from './turn-context.ts';
 
 interface Way extends RestartWay {
-  /** No machine can take the unit now, but this one is about to leave a machine. */
+  /** Set if no machine has room now, to a moving unit that is about to make room. */
   readonly waitsFor?: string;
 }
 
 /**
- * Decides how a unit with a check is restarted while no other instance is up. The leader, `plan` and
- * `explain` all go by this. Pure.
- * @param next - the unit with the file that it is to get
+ * Decides whether the only healthy instance of a unit is restarted in place or started on another
+ * machine first. The leader, `plan` and `explain` all use this. Pure.
+ * @param next - the spec that the unit is to get
  * @param present - the hash of the file with which it runs on `host`
- * @returns null: it has no check, another copy serves meanwhile, or `MaxUnavailable=0` decides
+ * @returns null without a health check, if another copy serves, or with `MaxUnavailable=0`
  */
 export function restartWay(
   model: Model,
@@ -35,7 +35,7 @@ export function restartWay(
   const own = reasonToStay(model, next, host) ?? dataReason(model, name, present);
   if (own !== null) return inPlace(`it ${own}`);
   const group = renewedGroupOf(model, next, host);
-  // A change of this unit is no reason to interrupt the one that it follows.
+  // Moving this unit would also move its peer, which the change should not interrupt.
   const peer = model.affinity.peersOf(next).find((each) => group.some((u) => u.name === each));
   if (peer !== undefined) return inPlace(`it follows ${peer}`);
   for (const other of group) {
@@ -50,9 +50,9 @@ export function restartWay(
   return waitsFor === null ? inPlace('no other machine can take it') : { ...way, waitsFor };
 }
 
-/** Why the unit is not restarted on its machine although it may be down; null: it is. */
+/** Returns a blocker if the unit has to start on another machine first, as the only instance up. */
 export function successorObstacle(model: Model, next: UnitSpec, host: Host): Obstacle | null {
-  // Thousands of such copies may get their turn in one plan, and `restartWay` looks at all siblings.
+  // Fast path: `restartWay` scans all instances, and one plan can update thousands of copies.
   const { isDefault } = next.requirements.availability.maxUnavailable;
   if (isDefault !== true || !serves(model, next.name, host.id)) return null;
   const way = restartWay(model, next, host);
@@ -70,7 +70,7 @@ function inPlace(reason: string): Way {
   return { order: 'in-place', reason };
 }
 
-/** The copies of any other unit are old ones that are about to end. */
+/** Whether another instance serves. Other copies of the same unit count only if it is global. */
 function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host): boolean {
   const { units, assignments } = model.snapshot;
   const isUp = (unit: string, except?: string): boolean =>
@@ -84,7 +84,7 @@ function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host)
   return false;
 }
 
-/** Why a second copy cannot take over from this one, as a phrase without a subject. */
+/** Returns why a second copy cannot take over from this one, as a phrase without a subject. */
 function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   const { name, requirements, endsWhenDone, hash } = unit;
   const { snapshot, hosts, unreadableUnits } = model;
@@ -94,7 +94,7 @@ function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   if (endsWhenDone && requirements.check === null) return 'is a job';
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
   if (!isLaunched || !serves(model, name, host.id)) return 'is not up';
-  // A move begins only when older copies have ended, and nobody ends this one.
+  // A move waits until older copies have stopped, which never happens where no agent runs.
   const stray = [...(snapshot.states.get(name)?.keys() ?? [])].find(
     (machine) => machine !== host.id && (hosts.get(machine)?.rank ?? -1) < 0,
   );
@@ -108,8 +108,8 @@ function dataReason({ snapshot }: Model, name: string, hash: string): string | n
 }
 
 /**
- * Looks for a unit that is being replaced like this. Its check limits how long that takes, and then
- * its old machine has room.
+ * Finds a unit with a health check in a rolling move. The check bounds how long the move takes, and
+ * then the unit's old machine has room.
  */
 function unitMakingRoom({ snapshot, hosts, specs }: Model): string | null {
   const found = movesUnderWay(snapshot.moves)

@@ -7,12 +7,12 @@ import { isDownOn, isUpOn } from '../moves/down-budget.ts';
 import { isStartingOn } from './turn-context.ts';
 
 /**
- * Whether a copy can be restarted for a new value:
- * - `away`: no agent could restart the copy.
+ * Whether a copy can be restarted for a new credential value:
+ * - `away`: no agent runs on its machine.
  * - `changing`: its machine has not carried out the assignment, or may reboot.
- * - `idle`: it is down or at rest, and gets the values at its next start.
- * - `working`: it is a oneshot at work, which is not interrupted.
- * - `troubled`: it hangs in its start, is unhealthy or is flapping, perhaps because of the value before.
+ * - `idle`: it is not running, and gets the values at its next start.
+ * - `working`: it is a running oneshot, which is not interrupted.
+ * - `troubled`: it hangs while starting, is unhealthy or flaps, perhaps due to the old value.
  */
 export type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
@@ -21,7 +21,7 @@ export function readinessOf(model: Model, { unit, machine }: Assignment): Readin
   const state = answeringState(model, unit, machine);
   if (state === null) return 'changing';
   if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';
-  // A copy can serve in spite of a problem, as after a failed pull. Its restart needs the budget.
+  // A copy can serve despite a problem, as after a failed pull. It then counts as up.
   if (isRunning(model, unit, machine) && state.flapping === undefined)
     return isUpOn(model, unit, machine) ? 'up' : 'changing';
   if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';

@@ -11,34 +11,34 @@ import { runKey } from '../placement/up-timer.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
 import { mayBeDown, readinessOf } from './readiness.ts';
 
-/** The units that a decision about credentials has to look at. */
+/** The subset of units that is enough to decide the next credential turns. See `SteadyUsers`. */
 export interface Sample {
   readonly outdated: ReadonlySet<string>;
-  /** Each of these stands for others that are to wait behind it. */
+  /** The first unit of each queue of steady units. It represents those behind it. */
   readonly firsts: ReadonlySet<string>;
   readonly usersOf: (credential: string) => Iterable<string>;
-  /** Returns those steady units with the new value that are not proven, and one that is. */
+  /** Returns the steady units with the new value that are not available yet, and one that is. */
   readonly onTrial: (credential: string) => readonly string[];
   readonly instancesOf: (template: string) => Instances;
 }
 
-/** Steady units that wait for the same credentials. */
+/** A queue of steady units that wait for the same credentials. */
 interface Line {
   readonly units: Set<string>;
-  /** The first unit is at the end, among some that have left. null: it has to be sorted again. */
+  /** The units in reverse order, including some that were removed. Null if it needs sorting. */
   order: string[] | null;
 }
 
-/** The users of one credential, without the steady ones that wait for it. */
+/** The units that use one credential, except the steady ones that still wait for its new value. */
 interface Users {
   readonly unsteady: Set<string>;
   readonly restarted: Map<string, { readonly run: string; readonly minReadyMs: number }>;
 }
 
 /**
- * Spares each turn of a credential the judging of all its users. A unit is steady if it has one copy,
- * which is simply up. Of those that wait, only the first can get a turn, and one proven unit says as
- * much as all. This is a cache: it follows from the present model, and plans are the same without it.
+ * Saves each credential turn from evaluating all units that use the credential. A unit is steady if
+ * it has a single, healthy copy. Only the first waiting one can get a turn, and one available unit
+ * represents all the updated ones. This is only a cache: plans are the same without it.
  */
 export class SteadyUsers {
   readonly #instances = new Map<string, Record<keyof Instances, Set<string>>>();
@@ -53,7 +53,7 @@ export class SteadyUsers {
     for (const name of model.credentials.outdated) this.#read(model, name);
   }
 
-  /** Has to be called after each update of the model. Returns null while no unit waits. */
+  /** Updates the cache after a model update. Returns null while no unit awaits a credential. */
   static update(
     known: SteadyUsers | null,
     model: Model,
@@ -75,7 +75,7 @@ export class SteadyUsers {
     return known;
   }
 
-  /** @param timer - is asked about each steady unit with the new value, so that its time goes on */
+  /** @param timer - is queried for each updated steady unit, which keeps its time running */
   sample(model: Model, timer: UpTimer): Sample {
     const { credentials, snapshot } = model;
     const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
@@ -162,7 +162,10 @@ function firstOf(line: Line): string[] {
   return order.slice(-1);
 }
 
-/** The answer depends only on the records of the unit and of its machine. A wrong null only costs time. */
+/**
+ * Returns the unit's only copy if it is steady. It may read only the records of the unit and of its
+ * machine. A wrong null only costs time.
+ */
 function steadyCopy(model: Model, name: string): Assignment | null {
   const { assignments, states } = model.snapshot;
   if (assignments.get(name)?.size !== 1 || states.get(name)?.size !== 1) return null;

@@ -7,12 +7,12 @@ import { isForPresentChange } from '../moves/move-progress.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 
 /**
- * The obstacle that keeps a unit from its turn in a rolling change:
- * - `failed`: `unit` has failed with the new content.
+ * Why a unit does not get its turn in a rolling change:
+ * - `failed`: `unit` has failed with the new file.
  * - `down`: `units` have to be up first. `limit` is the `MaxUnavailable=` that they use up.
- * - `move`: `unit` has to get its new content on another machine first.
- * - `busy`: something is under way that ends by itself.
- * - `held`: only a person can let it go on.
+ * - `move`: `unit` has to get its new file on another machine first.
+ * - `busy`: something is in progress that ends by itself.
+ * - `held`: a user has to intervene.
  * - `away`: its machine is absent, or musterd was stopped there.
  */
 export type Obstacle = { readonly reason: string } & (
@@ -21,29 +21,26 @@ export type Obstacle = { readonly reason: string } & (
   | { readonly type: 'busy' | 'held' | 'away' }
 );
 
-/** The facts that turns are decided from, by the leader and for explanations. */
+/** The input for deciding turns, shared by the leader and the explanations. */
 export interface TurnContext {
   readonly model: Model;
   /** Units that are between two machines. */
   readonly activeMoves: Pick<ReadonlySet<string>, 'has'>;
   /** Whether the copy has been up for long enough. */
   readonly isProven: (name: string, machine: string) => boolean;
-  /** Templates and units of which only one copy gets a change, until that is proven. */
+  /** Templates and units of which only one copy is updated until it has lasted `CanarySec=`. */
   readonly canaries?: ReadonlySet<string>;
-  /** Gets the copies whose turn has come, as in `PlanState`. */
+  /** The output: copies whose turn has come are added here. */
   readonly turns: Set<CopyKey>;
 }
 
-/** Sorted by machine. */
+/** Returns the unit's holder assignments, sorted by machine. */
 export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return stored.filter(isHolder).sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/**
- * Whether a service is still starting, or has not passed its check yet. A oneshot in the same state
- * is at work instead.
- */
+/** Whether a service is starting or has not passed its check yet. Running oneshots do not count. */
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
   if (checkStatusOn(model, name, machine) === 'pending') return true;
   const state = answeringState(model, name, machine);
@@ -61,7 +58,7 @@ export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
   return { type: 'away', reason };
 }
 
-/** Says that a stored failure holds the unit back; null: none does. */
+/** Returns a blocker if a stored failure of the rolling change holds the unit back. */
 export function storedFailureOf(model: Model, name: string): Obstacle | null {
   const unit = model.snapshot.units.get(name);
   const failure = unit === undefined ? null : holdingFailure(model.snapshot, unit);
@@ -73,7 +70,7 @@ export function storedFailureOf(model: Model, name: string): Obstacle | null {
   return { type: 'held', reason: `${failure.unit} has failed${where}` };
 }
 
-/** Looks for a unit that was tried on other machines with the present change, and ran on none. */
+/** Returns a blocker if a rolling move of one of these units has failed on every target. */
 export function failedMoveOf(model: Model, names: readonly string[]): Obstacle | null {
   const move = model.snapshot.moves?.moves.find((each) => {
     const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));

@@ -33,30 +33,30 @@ import { decideCredentialTurns } from './credential-turns.ts';
 import { checkStatusOn, hasFailedOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 
-/** Units of one template that were changed with one request. */
+/** The instances of one template that were changed by one request. */
 interface Group {
   readonly id: string;
-  /** Those that wait for their turn on a machine whose agent runs. */
+  /** The instances that wait for their turn on a machine with a running agent. */
   readonly waiting: Waiting[];
-  /** Those that have had their turn and are not proven yet, and those that are moving. */
+  /** The instances that are moving, or have had their turn and are not available yet. */
   readonly busy: Set<string>;
-  /** Instances that the request has created, until they are proven. */
+  /** Instances that the request has created, until they are available. */
   readonly added: Set<string>;
-  /** null: none has failed with the new content. */
+  /** Set if an instance has failed with the new file. */
   failure: Obstacle | null;
 }
 
 interface Waiting {
-  /** The unit with its new content. */
+  /** The spec of the unit's new file. */
   readonly next: UnitSpec;
   readonly host: Host;
   readonly group: Group;
 }
 
 /**
- * Decides which copies get their new content now, in rolling changes. A group goes on when those
- * before have proven themselves, and stops when one has failed. A change that interrupts nothing
- * does not wait. Restarts for credentials get what is left of the budget.
+ * Decides which copies get their new file now in rolling changes. A group continues when its
+ * updated copies are available, and halts when one has failed. A change that interrupts nothing
+ * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
  */
 export function decideTurns(plan: PlanState, steady: SteadyUsers | null): RollingChanges {
   const { model, activeMoves, turns, canaries } = plan;
@@ -70,14 +70,14 @@ export function decideTurns(plan: PlanState, steady: SteadyUsers | null): Rollin
     isProven: (name, machine) => isProven(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
-  // Beside a canary, time alone does not prove a copy.
+  // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
   const sample = canaries.size === 0 ? steady?.sample(model, plan.upTimer) : undefined;
   const credentials = decideCredentialTurns(context, rolling.settling, sample);
   for (const turn of credentials.turns) plan.credentialTurns.add(turn);
   return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
 }
 
-/** Decides as `decideTurns` does. @returns unit → why it does not get its turn now */
+/** Decides like `decideTurns`, and returns why each waiting unit does not get its turn now. */
 export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacle> {
   const { settling, obstacles } = new Turns(context).decide();
   const credentials = decideCredentialTurns(context, settling);
@@ -86,31 +86,31 @@ export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacl
 }
 
 /**
- * From now on, others are placed with regard to the new content of units whose turn has come. This
- * has to run after all evictions: units that do not fit together any more leave with the next plan.
+ * Puts the new specs of units that have their turn on their hosts, so that placement respects them.
+ * This has to run after all evictions: new conflicts are resolved by the next plan.
  */
 export function applyTurns({ model, turns }: PlanState): void {
   const { pending, hosts, specs } = model;
   for (const turn of turns) {
     const { unit: name, machine } = copyOf(turn);
-    // The demands of a global unit change when all its copies have the new content.
+    // A global unit keeps its old requirements until all its copies have the new file.
     if (specs.get(name)?.requirements.isGlobal === true) continue;
     const [unit, host] = [pending.get(name), hosts.get(machine)];
     if (unit !== undefined && host?.placed.has(name) === true) addUnit(host, unit);
   }
 }
 
-/** The turns of one plan. */
+/** Holds the working state while the turns of one plan are decided. */
 class Turns {
   readonly #context: TurnContext;
   readonly #model: Model;
   readonly #groups = new Map<string, Group>();
-  /** By name. A unit is removed when it gets its turn. */
+  /** The waiting units by name. A unit is removed when it gets its turn. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #obstacles = new Map<string, Obstacle>();
   readonly #settling = new Set<string>();
   readonly #toMove: string[] = [];
-  /** Machines on which a turn changes what is reserved. Only the next plan knows what is left. */
+  /** Hosts on which a turn changes reservations. Further such turns wait for the next plan. */
   readonly #resized = new Set<Host>();
 
   constructor(context: TurnContext) {
@@ -148,15 +148,15 @@ class Turns {
   }
 
   /**
-   * Gives the unit its turn if that interrupts nothing, or else lets it queue in its group.
-   * @returns why neither is possible now
+   * Gives the unit its turn if that interrupts nothing, or else queues it in its group.
+   * @returns a blocker if neither is possible now
    */
   #admit(next: UnitSpec, moved: ReadonlySet<string>): Obstacle | null {
     const { name } = next;
     const model = this.#model;
     const group = this.#groupOf(name);
     const stored = storedFailureOf(model, name);
-    // A failed move says more: on which machine it was tried last.
+    // Prefer the reason of a failed move, which names the machine that was tried last.
     if (stored !== null) return group.failure?.type === 'held' ? group.failure : stored;
     const [holder] = holdersOf(model, name);
     if (holder === undefined) {
@@ -176,7 +176,7 @@ class Turns {
       this.#waiting.set(name, unit);
       return null;
     }
-    // A stored move ends when the assignment changes.
+    // A moving unit waits, because changing its assignment would cancel the move.
     const obstacle = moved.has(name) ? movingObstacle(name) : this.#resizeObstacle(unit);
     if (obstacle === null) this.#giveTurn(unit);
     return obstacle;
@@ -198,7 +198,7 @@ class Turns {
     return group;
   }
 
-  /** Notes in the group how a unit fares that has had its turn. */
+  /** Records in the group whether an updated unit has failed, or is not available yet. */
   #review(group: Group, name: string): void {
     const { model, activeMoves } = this.#context;
     const unit = model.snapshot.units.get(name);
@@ -217,7 +217,7 @@ class Turns {
     if (unit.createRevision === unit.modRevision) group.added.add(name);
   }
 
-  /** Gives units their turn until one cannot have it. The rest wait behind that one. */
+  /** Gives units their turn in order, until one is blocked. The rest wait behind that one. */
   #decideGroup(group: Group, budget: DownBudget): void {
     const ranked = group.waiting.map((unit) => ({ unit, rank: rankOf(this.#model, unit) }));
     let obstacle = group.failure;
@@ -228,19 +228,19 @@ class Turns {
     }
   }
 
-  /** Gives a unit and its companions their turn, or asks for their move. @returns why it waits */
+  /** Gives a unit and its companions their turn, or requests their move. Returns any blocker. */
   #replace(unit: Waiting, budget: DownBudget): Obstacle | null {
     const own = this.#obstacleOf(unit, budget);
     if (own !== null && own.type !== 'move') return own;
     const companions = this.#companionsOf(unit);
     if (own !== null) {
-      // The move would give them their new content, too.
+      // The move would update the companions too, so a failure in their change blocks it.
       const failure = companions.find(({ group }) => group.failure !== null)?.group.failure ?? null;
       if (failure === null) this.#toMove.push(unit.next.name);
       return failure ?? own;
     }
     const [theirs] = companions.flatMap((each) => this.#obstacleOf(each, budget) ?? []);
-    // A unit that is down does not wait for them: they may be waiting for it to come up.
+    // A unit that is down does not wait for its companions, which may be waiting for it.
     if (theirs !== undefined && isUpOn(this.#model, unit.next.name, unit.host.id)) return theirs;
     for (const each of theirs === undefined ? [unit, ...companions] : [unit]) {
       budget.spend(each.next);
@@ -249,7 +249,7 @@ class Turns {
     return null;
   }
 
-  /** Why the unit cannot be restarted on its machine now; null: it can. */
+  /** Returns why the unit cannot be restarted on its machine now, or null if it can. */
   #obstacleOf(unit: Waiting, budget: DownBudget): Obstacle | null {
     const { model, activeMoves } = this.#context;
     const { next, host, group } = unit;
@@ -258,7 +258,7 @@ class Turns {
     if (activeMoves.has(name)) return movingObstacle(name);
     const frozen = routedCopyRefusal(model, name, host.id);
     if (frozen !== null) return { type: 'busy', reason: frozen };
-    // New instances try the content at no cost.
+    // Wait for new instances first, because they test the new file without any downtime.
     const added = new Set([...group.added].filter((each) => !isUnplaceable(model, each)));
     if (added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(added);
     const awaitsCanary = this.#context.canaries?.has(templateOf(name) ?? name) === true;
@@ -268,7 +268,7 @@ class Turns {
     const size = budget.sizeOf(name);
     const unwell = unwellTurn(model, next, host.id, { size, busy: group.busy.size });
     if (unwell === 'waits') return unprovenObstacle(group.busy, ` (${limit})`);
-    // A unit that hangs in its start must not hold up the change that corrects it.
+    // A unit that hangs while starting must not block the change that fixes it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
     const refusal = isStarting || unwell === 'goes' ? null : budget.refusal(next);
     if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
@@ -285,8 +285,8 @@ class Turns {
   }
 
   /**
-   * Units of the same request that `MachineOf=` ties to this one, and that are restarted together
-   * with it. Several instances of one template are not: they have to take turns.
+   * Returns the units of the same request that `MachineOf=` ties to this one, which restart with
+   * it. Several instances of one template are excluded, because they have to take turns.
    */
   #companionsOf(unit: Waiting): Waiting[] {
     const tied = renewedGroupOf(this.#model, unit.next, unit.host)
@@ -313,8 +313,8 @@ class Turns {
 }
 
 /**
- * Units that are down come first, as this makes nothing worse, and then unhealthy ones. Those that would evict a neighbour
- * come last: it may have moved away in its own turn by then.
+ * Orders the turns: units that are down first, as that costs nothing, then unhealthy ones. Those
+ * that would evict another unit come last, because that one may have moved away by then.
  */
 function rankOf(model: Model, { next, host }: Waiting): number {
   const { name } = next;

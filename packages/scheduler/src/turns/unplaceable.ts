@@ -4,7 +4,7 @@ import { rejectionReason } from '../constraints/filter.ts';
 import type { Model } from '../model/model.ts';
 import { holdersOf } from './turn-context.ts';
 
-/** Whether no present machine has the unit, and none would take it. A follower may yet get its peer. */
+/** Whether the unit is on no present machine and none can take it. Never true with `MachineOf=`. */
 export function isUnplaceable(model: Model, name: string): boolean {
   const unit = model.specs.get(name);
   if (unit === undefined || unit.requirements.machineOf.length > 0) return false;
@@ -15,8 +15,8 @@ export function isUnplaceable(model: Model, name: string): boolean {
 }
 
 /**
- * Returns instances without a machine that do not count as down: one for each instance that a rollout
- * destroys at its end. Otherwise a lower count would wait for the change that waits for it.
+ * Returns unplaceable instances that do not count as down: one for each instance that a rollout
+ * destroys at its end. Otherwise scaling down and the rolling change would wait for each other.
  */
 export function spareInstances(model: Model, template: string): string[] {
   const { snapshot, instances } = model;
@@ -33,7 +33,7 @@ export function spareInstances(model: Model, template: string): string[] {
   const surplus = launched.filter((unit) => removalOf(unit) === 'last');
   if (surplus.length === 0) return [];
   const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
-  // If no instance stays that could get the change, as in a rename, nothing waits for it.
+  // If no instance remains to be updated, as in a rename, there is no such deadlock.
   const stranded = new Set(unplaceable);
   if (launched.every((unit) => stranded.has(unit) || removalOf(unit) !== 'never')) return [];
   return unplaceable.slice(0, surplus.length).map(({ name }) => name);

@@ -4,11 +4,11 @@ import { checkStatusOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /**
- * Decides about the turn of a copy that is active but does not pass its check. It counts as down, yet
- * may answer most requests, so only `MaxUnavailable=` of them are replaced at a time. Back to the last
- * good file they all go at once, except those that get the requests of a route.
- * @param group - its size, and how many of it have had their turn and are not proven yet
- * @returns null: the copy is not in this condition
+ * Decides whether an active but unhealthy copy gets its turn. It counts as down, yet may answer
+ * most requests, so only `MaxUnavailable=` of them are replaced at a time. A rollback to the last
+ * good file updates all at once, except those that get the requests of a route.
+ * @param group - its size, and how many members have had their turn and are not available yet
+ * @returns null if the copy is healthy, inactive or has no check
  */
 export function unwellTurn(
   model: Model,
@@ -28,7 +28,7 @@ export function unwellTurn(
 function isWayBack({ snapshot }: Model, { name, hash }: UnitSpec, machine: string): boolean {
   if (snapshot.assignments.get(name)?.get(machine)?.hash === hash) return false;
   if (lastGoodFile(snapshot, { name, hash }) === hash) return true;
-  // The good files of a change are forgotten when it is complete. Only a project still knows them.
+  // A completed change forgets its good files, so consult the project's revisions instead.
   const owner = snapshot.units.get(name)?.project;
   if (owner === undefined) return false;
   const revision = snapshot.projectRevisions.get(owner.name)?.get(owner.revision);
