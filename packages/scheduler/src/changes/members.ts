@@ -1,6 +1,7 @@
 import { hasCountersOf, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
 import type { Assignment, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** One copy in a rolling change, with the record of its unit. */
 export interface Member {
@@ -45,5 +46,5 @@ export function isCurrent({ unit, copy }: Member): boolean {
 }
 
 export function hasAgent({ hosts }: Pick<Model, 'hosts'>, machine: string): boolean {
-  return (hosts.get(machine)?.rank ?? -1) >= 0;
+  return isSchedulable(hosts.get(machine));
 }

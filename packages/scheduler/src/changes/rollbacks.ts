@@ -35,21 +35,25 @@ function mayBeStopped(
   { waiting, updated, failures }: Parameters<typeof mayRollBack>[2],
 ): boolean {
   if (!hasClients(model, copy.unit, copy.machine)) return true;
-  const goesBack = ({ unit, machine, hash }: Member['copy']): boolean =>
-    failures.some(
-      (failure) =>
-        failure.hash === hash &&
-        failure.rolledBack.some((each) => each.unit === unit && each.machine === machine),
-    );
+
   const others = [...waiting, ...updated]
     .map((each) => each.copy)
     .filter((other) => other !== copy && hasAgent(model, other.machine));
   const down = others.filter(
-    (each) => goesBack(each) || !hasClients(model, each.unit, each.machine),
+    (each) => isRolledBack(failures, each) || !hasClients(model, each.unit, each.machine),
   );
   const { maxUnavailable } = requirementsOf(model, copy).availability;
   const most = Math.min(unitsThatMayBeDown(maxUnavailable, others.length + 1), others.length);
   return down.length < Math.max(1, most);
+}
+
+/** Whether one of the failures lists this copy for a rollback from its current file. */
+export function isRolledBack(failures: readonly ChangeFailure[], copy: Member['copy']): boolean {
+  return failures.some(
+    ({ hash, rolledBack }) =>
+      hash === copy.hash &&
+      rolledBack.some(({ unit, machine }) => unit === copy.unit && machine === copy.machine),
+  );
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: Member): boolean {

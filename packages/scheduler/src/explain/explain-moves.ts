@@ -1,7 +1,7 @@
-import { activityOf, isDown, isHolder, movesUnderWay } from '@muster/core';
+import { activityOf, isDown, movesUnderWay } from '@muster/core';
 import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
+import { hostOfHolder, isOver, isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { depart, groupOf, groupsOn, renewedGroupOf, takeoverHost } from '../moves/departure.ts';
 import { DownBudget, unspent } from '../moves/down-budget.ts';
@@ -10,6 +10,8 @@ import { jobsOfMove } from '../moves/move-progress.ts';
 import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
 import { waitsForUnhealthy } from '../moves/unhealthy-successor.ts';
 import { isStarting } from '../reboots/staying-units.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { movingUnits } from '../model/stored-moves.ts';
 
 const unhealthyReason =
   'both copies fail their check, and the old one gets the requests until the new one has passed; --force stops it';
@@ -65,7 +67,7 @@ function explainHost(
 ): Shown[] {
   const { id } = host;
   const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
-  const busy = movingUnits(model);
+  const busy = movingUnits(model.snapshot);
   const budget = new DownBudget(model, busy);
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
   const atWork = new Set(jobs.filter((job) => isAtWork(model, job)).map(({ unit }) => unit));
@@ -118,16 +120,14 @@ export function explainMove(
   name: string,
   machine: string,
 ): ReturnType<Explainer['move']> {
-  const { snapshot, hosts } = model;
-  const assignments = snapshot.assignments.get(name);
-  const stored = [...(assignments?.values() ?? [])].find(isHolder);
-  const from = stored && hosts.get(stored.machine);
+  const from = hostOfHolder(model, name);
   const unit = from?.placed.get(name);
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
-  if (from.rank < 0) return `musterd was stopped on its machine ${from.id}`;
-  const to = hosts.get(machine);
+  if (!isSchedulable(from)) return `musterd was stopped on its machine ${from.id}`;
+  const to = model.hosts.get(machine);
   if (to === undefined) return `machine ${machine} is not present`;
-  if (to.rank < 0) return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
+  if (!isSchedulable(to))
+    return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
   const group = groupOf(model, unit, from);
   // A sticky unit leaves its data behind only if the user names that unit, not one tied to it.
   const asked = unit.requirements.isSticky
@@ -137,7 +137,7 @@ export function explainMove(
     isForced: false,
     // A move that a user requests ignores `MaxUnavailable=`.
     budget: { refusal: () => null, spend: () => undefined },
-    busy: movingUnits(model),
+    busy: movingUnits(model.snapshot),
     isTarget: (id) => id === machine,
   });
   if (departure.type !== 'goes') return departure.reason;
@@ -162,11 +162,6 @@ function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' 
     failedOn: [],
   };
   return { ...model, snapshot: { ...model.snapshot, moves: { moves: [move], modRevision: 0 } } };
-}
-
-function movingUnits({ snapshot: { rebalance, moves } }: Model): ReadonlySet<string> {
-  const all = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
-  return new Set(all.flatMap(({ units }) => units));
 }
 
 /** Explains what each unit in a rolling change waits for. Mutates the model. */
@@ -199,15 +194,13 @@ function noOtherPlace(
   name: string,
   budget: Pick<DownBudget, 'refusal' | 'spend'>,
 ): string | null {
-  const { snapshot, hosts } = model;
-  const stored = [...(snapshot.assignments.get(name)?.values() ?? [])].find(isHolder);
-  const from = stored && hosts.get(stored.machine);
+  const from = hostOfHolder(model, name);
   const unit = model.pending.get(name);
   if (from === undefined || unit === undefined) return null;
   const departure = depart(model, renewedGroupOf(model, unit, from), from, {
     isForced: false,
     budget,
-    busy: movingUnits(model),
+    busy: movingUnits(model.snapshot),
     isTarget: () => true,
   });
   return departure.type === 'stays' || departure.type === 'held' ? departure.reason : null;

@@ -1,4 +1,3 @@
-import { movesUnderWay } from '@muster/core';
 import type { Explainer } from '@muster/core';
 import { hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -10,6 +9,7 @@ import { findObstacles } from '../turns/turns.ts';
 import type { DryRun } from './dry-run.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
+import { allMoves } from '../model/stored-moves.ts';
 
 type Answers = ReturnType<Explainer['waiting']>;
 type Answer = NonNullable<ReturnType<Answers['get']>>;
@@ -57,9 +57,8 @@ export function explainWaiting(
 }
 
 function unitsBetweenMachines({ snapshot }: Model): ReadonlySet<string> {
-  const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
   return new Set(
-    moves.flatMap(({ units, from, revisions }) =>
+    allMoves(snapshot).flatMap(({ units, from, revisions }) =>
       units.filter(
         (unit, i) => snapshot.assignments.get(unit)?.get(from)?.modRevision !== revisions[i],
       ),
@@ -126,14 +125,14 @@ function judgeMove(situation: Situation, name: string, why: string): Answer {
     if (found !== null) for (const down of budget.downWith(member.name)) refused.add(down);
     return found;
   };
-  model.index.beginTrial();
-  const departure = depart(model, group, from, {
-    isForced: false,
-    budget: { refusal, spend: () => undefined },
-    busy: moving,
-    isTarget: () => true,
-  });
-  model.index.rollBack();
+  const departure = model.index.tentatively(() =>
+    depart(model, group, from, {
+      isForced: false,
+      budget: { refusal, spend: () => undefined },
+      busy: moving,
+      isTarget: () => true,
+    }),
+  );
   if (departure.type === 'goes') return underWay;
   const reason = `${why}, but ${departure.reason}`;
   if (departure.type === 'waits')

@@ -132,9 +132,9 @@ export function storedPlaces(
   const current = new Map(copies.filter(([, { role }]) => !isHeir || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
     const { machine, role } = stored;
-    const leaving = isThere(model, machine) ? leavingReason(stored, change) : null;
-    if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
     const isAbsent = model.absent.has(machine);
+    const leaving = isAbsent ? null : leavingReason(stored, change);
+    if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
     if (role === 'successor')
       return {
         machine,
@@ -160,10 +160,6 @@ export function storedPlaces(
     places.push({ machine: to, verdict: 'takes', reason });
   }
   return places;
-}
-
-function isThere({ absent }: DryRun['model'], machine: string): boolean {
-  return !absent.has(machine);
 }
 
 /** Returns why the unit has to stop on a machine, or null if it stays. */

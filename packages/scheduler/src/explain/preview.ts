@@ -118,7 +118,8 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
       homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
     const byMachine = new Map(snapshot.assignments.get(unit));
     for (const { machine } of withdraw) byMachine.delete(machine);
-    for (const each of assign) byMachine.set(each.machine, writtenAssignment(each, snapshot));
+    for (const each of assign)
+      byMachine.set(each.machine, { ...each, modRevision: snapshot.revision + 1 });
     for (const stored of byMachine.values()) {
       if (stored.isLeaving === true) byMachine.delete(stored.machine);
     }
@@ -136,13 +137,6 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
   const runs = new Map(snapshot.runs);
   for (const change of changes) if (change.runs !== undefined) runs.set(change.unit, change.runs);
   return { ...snapshot, assignments, placements, states, homes, runs };
-}
-
-function writtenAssignment(
-  assignment: Omit<Assignment, 'modRevision'>,
-  { revision }: ClusterSnapshot,
-): Assignment {
-  return { ...assignment, modRevision: revision + 1 };
 }
 
 function placementWithout(

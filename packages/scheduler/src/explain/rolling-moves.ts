@@ -1,7 +1,7 @@
-import { isHolder, templateOf } from '@muster/core';
+import { templateOf } from '@muster/core';
 import type { Assignment, ClusterSnapshot, RestartWay } from '@muster/core';
 import { addUnit, removeUnit } from '../hosts/host.ts';
-import { isRunning } from '../hosts/unit-status.ts';
+import { holderOf, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { textNeedsRestart } from '../model/rolling-units.ts';
 import { findTarget, groupOf } from '../moves/departure.ts';
@@ -23,7 +23,7 @@ export function rollingMoves(
   const moved = new Map<string, ReadonlyMap<string, Assignment>>();
   for (const name of names.toSorted()) {
     const unit = model.specs.get(name);
-    const copy = [...(before.assignments.get(name)?.values() ?? [])].find(isHolder);
+    const copy = holderOf(before, name);
     const from = copy && model.hosts.get(copy.machine);
     if (unit === undefined || copy === undefined || from?.placed.has(name) !== true) continue;
     const { isGlobal, availability } = unit.requirements;

@@ -62,6 +62,16 @@ export interface Host {
   readonly hostResources: HostResources;
 }
 
+/**
+ * Whether the machine is present and its agent runs. It may still be cordoned. The first overload
+ * keeps a `Host` from being narrowed to `never` where the result is false.
+ */
+export function isSchedulable(host: Host): boolean;
+export function isSchedulable(host: Host | undefined): host is Host;
+export function isSchedulable(host: Host | undefined): boolean {
+  return host !== undefined && host.rank >= 0;
+}
+
 export function addUnit(host: Host, unit: UnitSpec): void {
   const before = host.placed.get(unit.name);
   if (before === unit) return;
@@ -144,21 +154,7 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
 }
 
 /** The writable view of a host, which only the incremental model uses. */
-export type OwnHost = Host & {
-  metadata: Metadata;
-  isRetiring: boolean;
-  podman: string | undefined;
-  haproxy: string | undefined;
-  hasDiskProblem: boolean;
-  lostAddress: string | undefined;
-  knowsOnce: boolean;
-  knowsChecks: boolean;
-  knowsFiles: boolean;
-  knowsRoutes: boolean;
-  architecture: string | undefined;
-  maintenance: Maintenance | null;
-  hostResources: HostResources;
-};
+export type OwnHost = { -readonly [Field in keyof Host]: Host[Field] };
 
 export function emptyHost(
   { id, capacity }: Machine,

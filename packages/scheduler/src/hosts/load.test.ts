@@ -150,29 +150,34 @@ test('machines stay sorted by load after any changes and rollbacks', () => {
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const model = buildModel(cluster.snapshot(), new Map());
       const { index } = model;
-      for (const { does, unit, machine } of steps) {
-        const host = model.hosts.get(machine);
-        const spec = model.specs.get(unit);
-        if (host === undefined || spec === undefined) throw new Error('there is none');
-        if (does === 'addUnit') addUnit(host, spec);
-        if (does === 'removeUnit') removeUnit(host, unit);
-        if (does === 'markTerminating') markTerminating(host, unit, spec);
-        // Only the incremental model calls this, never in a trial.
-        if (does === 'markTerminated' && !index.isTrial) markTerminated(host, unit);
-        if (does === 'beginTrial' && !index.isTrial) index.beginTrial();
-        if (does === 'rollBack') index.rollBack();
-        const asked = { ...spec, name: 'x.service' };
-        const order = [...index.mayTake(asked)].map(({ id }) => id);
-        const { of } = scorerFor(model, { unit: asked });
-        const scores = order.map((id) => of(model.hosts.get(id) ?? host).load);
-        const sorted = model.schedulable.toSorted(
-          (a, b) => loadOf(a) - loadOf(b) || a.rank - b.rank,
-        );
-        expect({ order, scores }).toEqual({
-          order: sorted.map(({ id }) => id),
-          scores: sorted.map(loadOf),
-        });
-      }
+      // A trial takes its steps from the same iterator, until one of them rolls it back.
+      const remaining = steps.values();
+      const run = (): void => {
+        for (const { does, unit, machine } of remaining) {
+          const host = model.hosts.get(machine);
+          const spec = model.specs.get(unit);
+          if (host === undefined || spec === undefined) throw new Error('there is none');
+          if (does === 'addUnit') addUnit(host, spec);
+          if (does === 'removeUnit') removeUnit(host, unit);
+          if (does === 'markTerminating') markTerminating(host, unit, spec);
+          // Only the incremental model calls this, never in a trial.
+          if (does === 'markTerminated' && !index.isTrial) markTerminated(host, unit);
+          if (does === 'beginTrial' && !index.isTrial) index.tentatively(run);
+          if (does === 'rollBack' && index.isTrial) return;
+          const asked = { ...spec, name: 'x.service' };
+          const order = [...index.mayTake(asked)].map(({ id }) => id);
+          const { of } = scorerFor(model, { unit: asked });
+          const scores = order.map((id) => of(model.hosts.get(id) ?? host).load);
+          const sorted = model.schedulable.toSorted(
+            (a, b) => loadOf(a) - loadOf(b) || a.rank - b.rank,
+          );
+          expect({ order, scores }).toEqual({
+            order: sorted.map(({ id }) => id),
+            scores: sorted.map(loadOf),
+          });
+        }
+      };
+      run();
     }),
   );
 });

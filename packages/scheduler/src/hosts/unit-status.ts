@@ -3,6 +3,7 @@ import {
   conditionOf,
   isActive,
   isDown,
+  isHolder,
   isServing,
   isWrong,
   outcomeOf,
@@ -20,6 +21,7 @@ import type {
 } from '@muster/core';
 import { getsRequests, hasLapsed } from '@muster/core/routes';
 import type { UnitSpec } from './unit-spec.ts';
+import type { Host } from './host.ts';
 
 interface WithSnapshot {
   readonly snapshot: ClusterSnapshot;
@@ -33,6 +35,21 @@ interface WithSpecs extends WithSnapshot {
 export function isWanted({ name, desiredState }: Unit): boolean {
   if (desiredState === 'launched') return !parseUnitName(name).isTemplate;
   return desiredState === 'loaded';
+}
+
+/** Returns the assignment of the machine that runs the unit. A global unit has several. */
+export function holderOf({ assignments }: ClusterSnapshot, name: string): Assignment | undefined {
+  for (const stored of assignments.get(name)?.values() ?? []) if (isHolder(stored)) return stored;
+  return undefined;
+}
+
+/** Returns the host of `holderOf`, if that machine is present. */
+export function hostOfHolder(
+  { snapshot, hosts }: WithSnapshot & { readonly hosts: ReadonlyMap<string, Host> },
+  name: string,
+): Host | undefined {
+  const holder = holderOf(snapshot, name);
+  return holder && hosts.get(holder.machine);
 }
 
 /**

@@ -1,5 +1,5 @@
-import { movesUnderWay } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
+import { allMoves } from '../model/stored-moves.ts';
 
 /** Figures about the cluster from the leader's latest plan, for metrics. */
 export interface PlanCounts {
@@ -23,15 +23,10 @@ export interface PlanCounts {
 }
 
 /** Counts the machines under maintenance, the reboots, and the moves in progress, for metrics. */
-export function countMoves({
-  maintenance: records,
-  machines,
-  moves,
-  rebalance,
-}: ClusterSnapshot): Pick<
-  PlanCounts,
-  'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'
-> {
+export function countMoves(
+  snapshot: ClusterSnapshot,
+): Pick<PlanCounts, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
+  const { maintenance: records, machines } = snapshot;
   const maintenance = new Map([
     ['cordoned', 0],
     ['draining', 0],
@@ -49,10 +44,5 @@ export function countMoves({
     maintenance.set(state, (maintenance.get(state) ?? 0) + 1);
     if (task?.type === 'reboot' && task.problem !== undefined) rebootProblems += 1;
   }
-  return {
-    maintenance,
-    rebootProblems,
-    rebootsNeeded,
-    moves: movesUnderWay(moves).length + (rebalance?.moves.length ?? 0),
-  };
+  return { maintenance, rebootProblems, rebootsNeeded, moves: allMoves(snapshot).length };
 }

@@ -8,6 +8,7 @@ import { LoadOrder } from '../hosts/load-order.ts';
 import { NameList } from '../collections/name-list.ts';
 import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 type Mismatches = readonly (Refusal & { readonly machine: string })[];
 
@@ -205,7 +206,7 @@ export class HostIndex implements HostChanges {
     if (machineId !== null) return this.#byId.get(machineId) ?? [];
     if (follows.length === 0) return null;
     const [fewest] = follows.map((peer) => this.hostsOf(peer)).sort((a, b) => a.size - b.size);
-    return [...(fewest ?? noHosts)].filter(({ rank }) => rank >= 0);
+    return [...(fewest ?? noHosts)].filter(isSchedulable);
   }
 
   /** Returns an array with a 1 at the rank of each host that suits the unit. Null if none does. */
@@ -244,16 +245,21 @@ export class HostIndex implements HostChanges {
   }
 
   resourcesChanged(host: Host): void {
-    if (host.rank < 0) return;
+    if (!isSchedulable(host)) return;
     this.#capacity.changed(host);
     this.#order.loadChanged(host);
   }
 
-  /**
-   * Begins a trial: from now on, changes of hosts are recorded so that `rollBack` can undo them.
-   */
-  beginTrial(): void {
-    this.#undo = [];
+  /** Runs `act`, and then undoes its changes to hosts. Calls must not be nested. */
+  tentatively<T>(act: () => T): T {
+    const undo: (() => void)[] = [];
+    this.#undo = undo;
+    try {
+      return act();
+    } finally {
+      this.#undo = null;
+      for (let i = undo.length - 1; i >= 0; i -= 1) undo[i]?.();
+    }
   }
 
   /** Records how to undo the latest change. */
@@ -263,13 +269,6 @@ export class HostIndex implements HostChanges {
 
   get isTrial(): boolean {
     return this.#undo !== null;
-  }
-
-  /** Ends the trial and undoes all changes since `beginTrial`. */
-  rollBack(): void {
-    const undo = this.#undo ?? [];
-    this.#undo = null;
-    for (let i = undo.length - 1; i >= 0; i -= 1) undo[i]?.();
   }
 }
 

@@ -18,7 +18,7 @@ import { machineKeyOf } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
 /** Specs by unit name, so that a plan parses only files that have changed. */
-export type UnitSpecCache = Map<string, { readonly hash: string; readonly spec: UnitSpec }>;
+export type UnitSpecCache = Map<string, UnitSpec>;
 
 /** Parses the unit's file into a spec. Returns an error message instead if that fails. */
 export function readUnitSpec(
@@ -29,9 +29,7 @@ export function readUnitSpec(
   const text = files.get(unit.hash);
   if (text === undefined) return `its unit file ${unit.hash} is not stored`;
   const known = cache.get(unit.name);
-  if (known?.hash === unit.hash && known.spec.createRevision === unit.createRevision) {
-    return known.spec;
-  }
+  if (known?.hash === unit.hash && known.createRevision === unit.createRevision) return known;
   const content = sharedContent(unit, text);
   if (typeof content === 'string') return content;
   const spec = {
@@ -40,7 +38,7 @@ export function readUnitSpec(
     createRevision: unit.createRevision,
     ...content,
   };
-  cache.set(unit.name, { hash: unit.hash, spec });
+  cache.set(unit.name, spec);
   return spec;
 }
 

@@ -1,4 +1,4 @@
-import { addUnit, removeUnit } from '../hosts/host.ts';
+import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
@@ -60,7 +60,7 @@ export function isBetter(state: RebalanceState, group: MoveGroup, { from, to }: 
   removeGroup(state, group, from);
   const { of } = groupScorer(state, group);
   const isWorth = isWorthwhile(state, group, { here: of(from), there: of(to) });
-  const isTaken = isWorth && to.rank >= 0 && mayTake(state.model, group, to);
+  const isTaken = isWorth && isSchedulable(to) && mayTake(state.model, group, to);
   addGroup(state, group, from);
   return isTaken;
 }

@@ -3,7 +3,7 @@ import type { MoveOrder } from '@muster/core';
 import { downloadPhrase } from '@muster/core/files';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
-import { addUnit, removeUnit } from '../hosts/host.ts';
+import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import {
   checkStatusOn,
@@ -244,7 +244,8 @@ function standingOf(
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
     const isStarted = holder.desiredState === 'loaded' && !isStartedAnew;
-    const isJob = (specs.get(name)?.endsWhenDone === true || isStarted) && isService(name);
+    const isJob =
+      (specs.get(name)?.endsWhenDone === true || isStarted) && name.endsWith('.service');
     return isJob ? { type: 'job', reason: `${name} runs now` } : { type: 'up' };
   }
   if (activity === 'stopped' || activity === 'restarting') return { type: 'down' };
@@ -291,10 +292,6 @@ function stopRefusal(
   return null;
 }
 
-function isService(name: string): boolean {
-  return name.endsWith('.service');
-}
-
 /** Returns the best other machine that takes the whole group, or null. */
 export function findTarget(
   model: Model,
@@ -328,7 +325,7 @@ function mayFindTarget(model: Model, from: Host): boolean {
   const { hosts, snapshot } = model;
   return [...hosts.values()].some((host) => {
     if (host === from || host.maintenance !== null) return false;
-    const isAway = host.rank < 0 && snapshot.machines.get(host.id)?.isShuttingDown !== true;
+    const isAway = !isSchedulable(host) && snapshot.machines.get(host.id)?.isShuttingDown !== true;
     return isAway || endingUnits(model, host).length > 0;
   });
 }

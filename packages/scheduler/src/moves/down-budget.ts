@@ -21,6 +21,7 @@ import { isUnlisted } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { proxyCopyRefusal, routedCopyRefusal } from './entry-machines.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** Why units may not go down now. */
 export interface BudgetRefusal {
@@ -187,7 +188,7 @@ export class DownBudget {
     if (known !== undefined) return known;
     const model = this.#model;
     const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])].filter(
-      (copy) => isHolder(copy) && (model.hosts.get(copy.machine)?.rank ?? -1) >= 0,
+      (copy) => isHolder(copy) && isSchedulable(model.hosts.get(copy.machine)),
     );
     const down = copies.flatMap(({ machine, desiredState }) => {
       const isMissing = desiredState === 'launched' && !isUpOn(model, name, machine);

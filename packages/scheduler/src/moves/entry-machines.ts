@@ -2,18 +2,19 @@ import { isDown, isHolder, isServing } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isRunning, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** Returns a message if a proxy runs where musterd is stopped, so that its routes are frozen. */
 export function frozenProxy(model: Model): string | null {
   const { hosts, schedulable, snapshot } = model;
   if (snapshot.routes.size === 0 || schedulable.length === hosts.size) return null;
   const frozen = [...hosts.values()].filter(
-    ({ id, rank, placed }) =>
-      rank < 0 &&
-      snapshot.machines.get(id)?.isShuttingDown !== true &&
-      [...placed.values()].some(
+    (host) =>
+      !isSchedulable(host) &&
+      snapshot.machines.get(host.id)?.isShuttingDown !== true &&
+      [...host.placed.values()].some(
         ({ name, requirements }) =>
-          requirements.proxy !== undefined && !isDown(presentState(model, name, id)),
+          requirements.proxy !== undefined && !isDown(presentState(model, name, host.id)),
       ),
   );
   const [first] = frozen.map(({ id }) => id).sort();

@@ -1,8 +1,8 @@
-import { activityOf, isActive, isHolder, isServing, parseUnitName } from '@muster/core';
+import { activityOf, isActive, isServing, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, hasFailedOn, presentState } from '../hosts/unit-status.ts';
+import { answeringState, hasFailedOn, holderOf, presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { DownBudget } from './down-budget.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
@@ -58,20 +58,14 @@ function mayBeMoved(model: Model, name: string): boolean {
   if (unit === undefined || unsettled.has(name) || failing.has(name)) return false;
   const { isGlobal, isSticky, machineId } = unit.requirements;
   if (isGlobal || isSticky || machineId !== null) return false;
-  const machine = holderOf(model, name);
+  const machine = holderOf(snapshot, name)?.machine;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
-  if (machine === null || reporting.some((each) => each !== machine)) return false;
+  if (machine === undefined || reporting.some((each) => each !== machine)) return false;
   const state = answeringState(model, name, machine);
   if (state === null || hasFailedOn(model, name, machine)) return false;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
   const activity = activityOf(state);
   return isLaunched ? activity === 'running' && isServing(state) : activity === 'stopped';
-}
-
-/** The machine on which the unit belongs; null: none. */
-function holderOf({ snapshot }: Model, name: string): string | null {
-  const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  return assignments.find(isHolder)?.machine ?? null;
 }
 
 /**

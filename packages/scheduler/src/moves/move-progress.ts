@@ -12,7 +12,7 @@ import type { BudgetRefusal } from './down-budget.ts';
 import { isProven } from '../placement/arrivals.ts';
 import { evict } from '../placement/plan-state.ts';
 import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
-import { startTermination, addUnit, removeUnit } from '../hosts/host.ts';
+import { addUnit, isSchedulable, removeUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import {
@@ -240,9 +240,12 @@ interface Route {
 function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): Route | null {
   const { hosts } = plan.model;
   const [from, to] = [hosts.get(move.from), hosts.get(move.to)];
-  if (from === undefined || to === undefined || from.rank < 0 || to.rank < 0) return null;
+  if (!isSchedulable(from) || !isSchedulable(to)) return null;
   const units = names.flatMap((name) => from.placed.get(name) ?? []);
-  if (units.length < names.length || units.some(({ name }) => !isOnlyThere(plan, name)))
+  if (
+    units.length < names.length ||
+    units.some(({ name }) => presentAssignments(plan.model, name).length !== 1)
+  )
     return null;
   const arriving = units.map((unit) => plan.renewing.get(unit.name) ?? unit);
   for (const { name } of units) removeUnit(from, name);
@@ -297,10 +300,6 @@ function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]
   return [...group, ...named].some((unit) => !isWanted(model, unit));
 }
 
-function isOnlyThere({ model }: PlanState, name: string): boolean {
-  return presentAssignments(model, name).length === 1;
-}
-
 /** Returns the unit's assignments without successors and released copies on absent machines. */
 export function presentAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
@@ -343,7 +342,7 @@ function reserveTarget(plan: PlanState, move: StartedMove, names: readonly strin
   }
   const to = hosts.get(move.to);
   const units = names.flatMap((name) => plan.renewing.get(name) ?? specs.get(name) ?? []);
-  if (to === undefined || to.rank < 0 || groupRejectionReason(plan, units, to) !== null) return;
+  if (!isSchedulable(to) || groupRejectionReason(plan, units, to) !== null) return;
   for (const unit of units) {
     addUnit(to, unit);
     plan.groupReservations.set(unit.name, to);
@@ -366,7 +365,7 @@ function revertMove(
     const isReleased = snapshot.assignments.get(name)?.get(from)?.role === 'released';
     return isReleased && isActive(presentState(plan.model, name, from));
   });
-  if (origin === undefined || origin.rank < 0 || target === undefined || !areUp) return false;
+  if (!isSchedulable(origin) || target === undefined || !areUp) return false;
   const units = names.flatMap((name) => specOn(plan.model, name, from) ?? []);
   for (const { name } of units) removeUnit(target, name);
   const refused = groupRejectionReason(plan, units, origin);

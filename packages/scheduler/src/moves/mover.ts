@@ -1,4 +1,3 @@
-import { isHolder } from '@muster/core';
 import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -12,6 +11,9 @@ import { isForPresentChange, presentAssignments } from './move-progress.ts';
 import { MoveSlots } from './move-slots.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { startOfMove } from './move-group.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { unitsStoppedBy } from '../model/stored-moves.ts';
+import { hostOfHolder } from '../hosts/unit-status.ts';
 
 /** Records that have to be written before the plan. */
 export interface MoverStep {
@@ -37,12 +39,7 @@ export function nextMoves(model: Model, plan: MadePlan, at: number): MoverStep {
   const { snapshot, index } = model;
   const isIdle = snapshot.moves === null && plan.rolling.toMove.length === 0;
   if (isIdle && !hasDraining(snapshot.maintenance.values())) return nothing;
-  index.beginTrial();
-  try {
-    return new Mover(model, plan, at).step();
-  } finally {
-    index.rollBack();
-  }
+  return index.tentatively(() => new Mover(model, plan, at).step());
 }
 
 const nothing: MoverStep = { moves: null, maintenance: [] };
@@ -71,17 +68,17 @@ class Mover {
     this.#at = at;
     const underWay: StartedMove[] = [
       ...(model.snapshot.rebalance?.moves ?? []),
-      ...plan.requestedMoves.filter(isUnderWay).map(({ move }) => move),
+      ...plan.requestedMoves.filter(isMoveActive).map(({ move }) => move),
     ];
     this.#busy = new Set([
       ...plan.changes.map(({ unit }) => unit),
       ...underWay.flatMap(({ units }) => units),
     ]);
-    const stopping = underWay.filter(({ order }) => order === 'stop-first');
+
     this.#budget = new DownBudget(
       model,
       new Set([
-        ...stopping.flatMap(({ units }) => units),
+        ...unitsStoppedBy(underWay),
         ...plan.changes.map(({ unit }) => unit),
         ...plan.rolling.settling,
       ]),
@@ -92,7 +89,7 @@ class Mover {
     const { snapshot } = this.#model;
     for (const move of snapshot.moves?.moves ?? []) if (this.#isKept(move)) this.#moves.push(move);
     for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
-    for (const { move, stage } of this.#plan.requestedMoves.filter(isUnderWay))
+    for (const { move, stage } of this.#plan.requestedMoves.filter(isMoveActive))
       this.#slots.take(move, stage);
     for (const state of this.#plan.requestedMoves) this.#continue(state);
     for (const unit of this.#plan.rolling.toMove) this.#renew(unit);
@@ -116,7 +113,7 @@ class Mover {
     const isBack = progress.type === 'void' ? before : undefined;
     const failure = progress.type === 'fails' ? progress.reason : isBack;
     if (failure !== undefined || move.failedOn.length > 0) this.#slots.noteFailure();
-    if (isUnderWay({ move, progress })) {
+    if (isMoveActive({ move, progress })) {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
     }
@@ -129,7 +126,7 @@ class Mover {
     const { asker, units, to, failure, wasDown } = ended;
     const failedOn = [...ended.failedOn, to];
     const [unit = ''] = units;
-    const from = this.#holderOf(unit);
+    const from = hostOfHolder(this.#model, unit);
     const spec = from?.placed.get(unit);
     if (from === undefined || spec === undefined || wasDown === true) return;
     // Wait until the plan's own changes to these units are written.
@@ -187,7 +184,7 @@ class Mover {
 
   /** Starts a move for a unit that has to get its rolling change on another machine. */
   #renew(name: string): void {
-    const from = this.#holderOf(name);
+    const from = hostOfHolder(this.#model, name);
     const spec = from?.placed.get(name);
     const unitRevision = changeRevision(this.#model, name);
     if (from === undefined || spec === undefined) return;
@@ -234,7 +231,7 @@ class Mover {
   #hasMore(machine: string, task: MachineTask): boolean {
     const host = this.#model.hosts.get(machine);
     // The machine is absent or has no agent, so nothing can be stopped there now.
-    if (host === undefined || host.rank < 0) return true;
+    if (!isSchedulable(host)) return true;
     let hasMore = this.#moves.some(({ asker, from, isOver }) => {
       if (isOver === true) return false;
       return from === machine || (asker.type === 'drain' && asker.machine === machine);
@@ -272,12 +269,6 @@ class Mover {
     this.#slots.take(move);
     for (const unit of move.units) this.#busy.add(unit);
   }
-
-  #holderOf(unit: string): Host | undefined {
-    const { snapshot, hosts } = this.#model;
-    const stored = [...(snapshot.assignments.get(unit)?.values() ?? [])].find(isHolder);
-    return stored && hosts.get(stored.machine);
-  }
 }
 
 /** Sorts forced drains first, so that other drains count the units which those stop. */
@@ -286,7 +277,8 @@ function byUrgency(a: Maintenance, b: Maintenance): number {
   return (first ?? 0) - (second ?? 0) || (a.machine < b.machine ? -1 : 1);
 }
 
-function isUnderWay({ progress }: MoveState<RequestedMove>): boolean {
+/** Whether the move stays in its record, because it is in progress or being reverted. */
+export function isMoveActive({ progress }: MoveState): boolean {
   if (progress.type === 'fails') return progress.isReverted;
   return progress.type === 'begins' || progress.type === 'moves';
 }

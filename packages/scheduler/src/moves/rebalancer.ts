@@ -1,4 +1,4 @@
-import { isHolder, maxMoves } from '@muster/core';
+import { maxMoves } from '@muster/core';
 import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
 import { isBetter, move, createRebalanceState } from './better-place.ts';
 import type { RebalanceState } from './better-place.ts';
@@ -7,6 +7,10 @@ import { DownBudget } from './down-budget.ts';
 import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';
 import type { Plan } from '../placement/plan.ts';
 import { improvements, obstacleToMoves } from './rebalance.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { unitsStoppedBy } from '../model/stored-moves.ts';
+import { holderOf } from '../hosts/unit-status.ts';
+import { isMoveActive } from './mover.ts';
 
 type RebalanceRecord = Omit<Rebalance, 'modRevision'>;
 
@@ -106,24 +110,24 @@ export class Rebalancer {
 
   /** Takes up to `count` of the precomputed moves, and computes new ones if none is left. */
   #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
-    const known = inTrial(model, () => this.#takeKnown(model, count, underWay));
+    const known = model.index.tentatively(() => this.#takeKnown(model, count, underWay));
     if (known.length > 0) return known;
-    const found = inTrial(model, () => takeFirst(improvements(model), maxInAdvance));
+    const found = model.index.tentatively(() => takeFirst(improvements(model), maxInAdvance));
     this.#next = found.map(({ gain: _gain, ...move }) => move);
-    return inTrial(model, () => this.#takeKnown(model, count, underWay));
+    return model.index.tentatively(() => this.#takeKnown(model, count, underWay));
   }
 
   #takeKnown(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
     const state = createRebalanceState(model);
-    const stopping = underWay.filter(({ order }) => order === 'stop-first');
-    const budget = new DownBudget(model, new Set(stopping.flatMap(({ units }) => units)));
+    const budget = new DownBudget(model, new Set(unitsStoppedBy(underWay)));
+    const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
       const next = this.#next.shift();
       if (next === undefined) break;
       if (applyMove(state, next, budget))
-        taken.push({ ...next, revisions: next.units.map(revisionOf(model)) });
+        taken.push({ ...next, revisions: next.units.map(revisionOf) });
     }
     return taken;
   }
@@ -132,17 +136,14 @@ export class Rebalancer {
 /** Returns the record without its finished moves, with the count and any failure updated. */
 function endedBy(before: Rebalance, { moves }: Pick<Plan, 'moves'>): RebalanceRecord {
   const { modRevision: _, ...record } = before;
-  const isUnderWay = ({ progress }: Plan['moves'][number]): boolean =>
-    progress.type === 'begins' ||
-    progress.type === 'moves' ||
-    (progress.type === 'fails' && progress.isReverted);
+
   const done = moves.filter(({ progress }) => progress.type === 'done').length;
   const [failure] = moves.flatMap(({ progress }) => (progress.type === 'fails' ? [progress] : []));
   const end = record.end ?? (failure && { type: 'failed' as const, reason: failure.reason });
   return {
     ...record,
     moved: record.moved + done,
-    moves: moves.filter(isUnderWay).map(({ move: each }) => each),
+    moves: moves.filter(isMoveActive).map(({ move: each }) => each),
     ...(end === undefined ? {} : { end }),
   };
 }
@@ -162,7 +163,7 @@ function applyMove(
   const [from, to] = [model.hosts.get(source), model.hosts.get(target)];
   const unit = from?.placed.get(units[0] ?? '');
   if (from === undefined || to === undefined || unit === undefined) return false;
-  if (from.rank < 0 || from.maintenance !== null) return false;
+  if (!isSchedulable(from) || from.maintenance !== null) return false;
   const group = moveGroupOf(model, unit, from);
   const isSame = group?.length === units.length && group.every(({ name }, i) => name === units[i]);
   if (group === null || !isSame || !isBetter(state, group, { from, to })) return false;
@@ -170,23 +171,6 @@ function applyMove(
   if (orderFor(group) === 'stop-first') for (const each of group) budget.spend(each);
   move(state, group, { from, to });
   return true;
-}
-
-/** Undoes all changes that `act` has made to the model. */
-function inTrial<T>(model: Model, act: () => T): T {
-  model.index.beginTrial();
-  try {
-    return act();
-  } finally {
-    model.index.rollBack();
-  }
-}
-
-function revisionOf({ snapshot }: Model): (unit: string) => number {
-  return (unit) => {
-    const assignments = [...(snapshot.assignments.get(unit)?.values() ?? [])];
-    return assignments.find(isHolder)?.modRevision ?? 0;
-  };
 }
 
 function takeFirst<T>(items: Iterable<T>, count: number): T[] {

@@ -5,6 +5,7 @@ import { answeringState, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveProgress } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /**
  * Lets the target of a `stop-first` move fetch images and files while the old copies still run. It
@@ -87,7 +88,7 @@ export function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
 /** Whether to prepare a successor. An older musterd would mistake it for a second holder. */
 function isWorthWaiting(model: Model, { units, from, to }: StartedMove): boolean {
   const target = model.hosts.get(to);
-  if (target === undefined || target.rank < 0 || target.maintenance !== null) return false;
+  if (!isSchedulable(target) || target.maintenance !== null) return false;
   // A forced drain must not depend on an image registry.
   if (model.snapshot.maintenance.get(from)?.task?.isForced === true) return false;
   return (

@@ -16,6 +16,7 @@ import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import type { Unplaced } from './plan.ts';
 import { checkPreemption } from './preempt.ts';
 import type { HostAvailability } from './preempt.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** A unit without a machine, or whose machine is absent. */
 export interface UnplacedUnit {
@@ -119,7 +120,7 @@ function wasOnlyPrepared(
 /** Makes a unit wait for its planned machine while a destroyed unit there still blocks it. */
 function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): Choice | null {
   const host = model.hosts.get(machine);
-  if (host === undefined || host.rank < 0 || host.terminating.size === 0) return null;
+  if (!isSchedulable(host) || host.terminating.size === 0) return null;
   const refusal = refuse(host);
   const other = refusal?.blockedBy;
   if (refusal === null || other === undefined || model.snapshot.units.has(other)) return null;
@@ -204,7 +205,7 @@ function schedulableHosts(
   machines: readonly string[],
 ): Iterable<Host> {
   const found = machines.flatMap((machine) => hosts.get(machine) ?? []);
-  return index.inOrder(found.filter(({ rank }) => rank >= 0));
+  return index.inOrder(found.filter(isSchedulable));
 }
 
 function releasedOn(wanted: DesiredPlacements): string[] {

@@ -3,10 +3,9 @@ import type { Assignment } from '@muster/core';
 import { isProven } from './arrivals.ts';
 import { isForgotten } from './plan-state.ts';
 import type { PlanState, DesiredPlacements } from './plan-state.ts';
-import { addUnit, removeUnit } from '../hosts/host.ts';
+import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host } from '../hosts/host.ts';
 import { failureVerb, hasFailedOn, presentState } from '../hosts/unit-status.ts';
 import { specOn } from '../model/rolling-units.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -54,7 +53,7 @@ export function decideReleased(
   { unit, wanted, holder }: { unit: UnitSpec; wanted: DesiredPlacements; holder: string },
 ): void {
   const released = [...wanted.values()].filter(({ role }) => role === 'released');
-  if (released.length === 0 || schedulableHost(plan, holder) === null) return;
+  if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
   if (isProven(plan, unit.name, holder)) {
     for (const { machine } of released) wanted.delete(machine);
@@ -68,16 +67,11 @@ export function decideReleased(
 }
 
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
-  const host = schedulableHost(plan, machine);
+  const host = plan.model.hosts.get(machine);
   const state = presentState(plan.model, unit.name, machine);
-  if (host === null || !isActive(state)) return false;
+  if (!isSchedulable(host) || !isActive(state)) return false;
   const copy = specOn(plan.model, unit.name, machine) ?? unit;
   return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
-}
-
-function schedulableHost({ model }: PlanState, machine: string): Host | null {
-  const host = model.hosts.get(machine);
-  return host === undefined || host.rank < 0 ? null : host;
 }
 
 /** Makes a running released copy the holder again, in place of the failed one. */

@@ -1,6 +1,6 @@
 import { isHolder, outcomeOf, runContentOf, storedFacts } from '@muster/core';
 import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
-import { answeringState } from '../hosts/unit-status.ts';
+import { answeringState, holderOf } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
@@ -148,7 +148,7 @@ function runWithoutOption(
   const { snapshot } = model;
   const facts = storedFacts(snapshot, unit.name, unit.hash);
   const content = facts.jobContent;
-  const assignment = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].find(isHolder);
+  const assignment = holderOf(snapshot, unit.name);
   if (assignment?.desiredState !== 'launched' || assignment.run !== undefined) return null;
   if (content === null || storedFacts(snapshot, unit.name, assignment.hash).jobContent !== content)
     return null;

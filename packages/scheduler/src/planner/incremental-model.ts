@@ -335,11 +335,11 @@ export class IncrementalModel {
 
   #updateSchedulable(snapshot: ClusterSnapshot): void {
     const { machines } = snapshot;
-    const isSchedulable = ({ id }: Host): boolean => machines.get(id)?.awaySince === null;
+    const hasAgent = ({ id }: Host): boolean => machines.get(id)?.awaySince === null;
     const hosts = [...this.#hosts.values()];
     for (const host of hosts) host.rank = -1;
     this.#index.setSchedulable(
-      hosts.filter(isSchedulable).sort((a, b) => (a.id < b.id ? -1 : 1)),
+      hosts.filter(hasAgent).sort((a, b) => (a.id < b.id ? -1 : 1)),
       { hostCount: hosts.length, loadOf: loadScorer(snapshot) },
     );
     this.#hasSchedulableChanged = false;

@@ -1,4 +1,4 @@
-import { isHolder, predecessorsOf } from '@muster/core';
+import { predecessorsOf } from '@muster/core';
 import type { Assignment, Refusal, Unit } from '@muster/core';
 import { changeWrites, reviewChanges } from '../changes/plan-changes.ts';
 import { recordChange } from '../placement/changes.ts';
@@ -9,7 +9,7 @@ import { startTermination, addUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
-import { hasArrived, isWanted } from '../hosts/unit-status.ts';
+import { hasArrived, holderOf, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { refusalsOf } from '../placement/choose-host.ts';
 import { mayWait } from '../placement/new-units.ts';
@@ -100,14 +100,9 @@ export function planPlacements(
 }
 
 /** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
-function isMoving(model: Model, { name, desiredState }: Unit): boolean {
-  if (predecessorsOf(model.snapshot, name).length > 0) return true;
-  return desiredState !== 'inactive' && model.snapshot.states.has(name) && !hasHolder(model, name);
-}
-
-function hasHolder({ snapshot }: Model, name: string): boolean {
-  const byMachine = snapshot.assignments.get(name);
-  return byMachine !== undefined && [...byMachine.values()].some(isHolder);
+function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
+  if (predecessorsOf(snapshot, name).length > 0) return true;
+  return desiredState !== 'inactive' && snapshot.states.has(name) && !holderOf(snapshot, name);
 }
 
 /** Whether a present machine has an assignment of the unit, other than for a released copy. */

@@ -58,12 +58,7 @@ export class Planner {
 
   /** Plans without changing the model, which has to come from the latest `read`. */
   plan(model: Model, options: PlanOptions): Plan {
-    model.index.beginTrial();
-    try {
-      return planPlacements(model, options, this.#steady);
-    } finally {
-      model.index.rollBack();
-    }
+    return model.index.tentatively(() => planPlacements(model, options, this.#steady));
   }
 
   /**

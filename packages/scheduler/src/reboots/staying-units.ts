@@ -1,4 +1,5 @@
 import { activityOf, movesUnderWay } from '@muster/core';
+import type { StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { presentState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -8,6 +9,7 @@ import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { endingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
+import { allMoves, unitsStoppedBy } from '../model/stored-moves.ts';
 
 /** The expected result of the drain of a machine. */
 export interface Forecast {
@@ -27,7 +29,9 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   const host = model.hosts.get(id);
   if (host === undefined) return 'it is absent';
   const isForced = task.isForced === true;
-  const move = movesOf(model).find(({ from, to }) => from === id || to === id);
+  const isHere = ({ from, to }: StartedMove): boolean => from === id || to === id;
+  const { snapshot } = model;
+  const move = movesUnderWay(snapshot.moves).find(isHere) ?? snapshot.rebalance?.moves.find(isHere);
   if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
   const kept = isForced ? null : keptObstacle(model, id);
   if (kept !== null) return kept;
@@ -81,10 +85,6 @@ export function isStarting(model: Model, name: string, id: string): boolean {
   return state !== null && activityOf(state) === 'starting';
 }
 
-function movesOf({ snapshot }: Model) {
-  return [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
-}
-
 function jobsOn(model: Model, host: Host): ReadonlySet<string> {
   return new Set(triggeredJobs(model, host.placed.keys(), host.id).jobs.map(({ unit }) => unit));
 }
@@ -95,18 +95,13 @@ function departuresFrom(
   host: Host,
   isForced: boolean,
 ): { readonly departures: readonly Departure[]; readonly budget: DownBudget } {
-  const busy = new Set(
-    movesOf(model).flatMap(({ order, units }) => (order === 'stop-first' ? units : [])),
-  );
+  const busy = new Set(unitsStoppedBy(allMoves(model.snapshot)));
   const budget = new DownBudget(model, busy);
   const leaving = { isForced, budget: unspent(budget), busy, isTarget: () => true };
-  model.index.beginTrial();
-  try {
-    const departures = groupsOn(model, host).map((group) => depart(model, group, host, leaving));
-    return { departures, budget };
-  } finally {
-    model.index.rollBack();
-  }
+  const departures = model.index.tentatively(() =>
+    groupsOn(model, host).map((group) => depart(model, group, host, leaving)),
+  );
+  return { departures, budget };
 }
 
 /** Returns why the triggers that stay on the host cannot be paused for the reboot, or null. */

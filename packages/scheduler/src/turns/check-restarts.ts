@@ -1,4 +1,4 @@
-import { changeOf, movesUnderWay, templateOf, unitsThatMayBeDown } from '@muster/core';
+import { changeOf, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 import { answeringState, checkStatusOn, conditionOn, isRunning } from '../hosts/unit-status.ts';
@@ -6,6 +6,9 @@ import type { Model } from '../model/model.ts';
 import { specOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { holdersOf } from './turn-context.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { movingUnits } from '../model/stored-moves.ts';
+import { isRolledBack } from '../changes/rollbacks.ts';
 
 const maxIntervalMs = 15 * 60_000;
 
@@ -44,15 +47,15 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
   const copies = holders.filter(
     ({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine),
   );
-  const { rebalance, moves } = model.snapshot;
+
   // Moving units are skipped, because changing their assignment would cancel the move.
-  const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)].flatMap((m) => m.units);
+  const moving = movingUnits(model.snapshot);
   const taken = new Set(
     copies.filter((copy) => copy.restartOf !== undefined || isBeingStarted(plan, copy)),
   );
   for (const copy of copies) {
     const { unit, machine, restartOf } = copy;
-    if (moving.includes(unit) || !canAct(model, copy)) continue;
+    if (moving.has(unit) || !canAct(model, copy)) continue;
     const restartMs = restartMsOf(model, copy);
     if (restartOf !== undefined && isRestartOver(plan, copy)) {
       plan.checkRestarts.set(copyKey(unit, machine), null);
@@ -61,8 +64,9 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     const unhealthyRun = restartMs === null ? null : dueRun(plan, copy, restartMs);
     const run = runWithOldFiles(model, copy) ?? unhealthyRun;
     const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
-    if (run === null || limit === undefined || hasTurn(plan, copy) || goesBack(model, copy))
-      continue;
+    if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
+    // A rollback restarts the copy in any case.
+    if (isRolledBack(changeOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, unitsThatMayBeDown(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
@@ -131,21 +135,12 @@ function restartMsOf(model: Model, { unit, machine }: Assignment): number | null
 /** Whether the copy can be restarted now. Where musterd is stopped, its state may be stale. */
 function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): boolean {
   const isRebooting = snapshot.maintenance.get(copy.machine)?.task?.state === 'rebooting';
-  const hasAgent = (hosts.get(copy.machine)?.rank ?? -1) >= 0;
-  return hasAgent && !isRebooting && !unreadableUnits.has(copy.unit);
+
+  return isSchedulable(hosts.get(copy.machine)) && !isRebooting && !unreadableUnits.has(copy.unit);
 }
 
 function hasTurn({ turns, credentialTurns }: PlanState, { unit, machine }: Assignment): boolean {
   return turns.has(copyKey(unit, machine)) || credentialTurns.has(copyKey(unit, machine));
-}
-
-/** Whether this plan rolls the copy back, which restarts it in any case. */
-function goesBack({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
-  return (changeOf(snapshot, unit)?.failures ?? []).some(
-    (failure) =>
-      failure.hash === hash &&
-      failure.rolledBack.some((each) => each.unit === unit && each.machine === machine),
-  );
 }
 
 /** Whether the copy is down for a moment, as in a rolling change or a move. */

@@ -1,9 +1,10 @@
-import { activityOf, storedFacts } from '@muster/core';
+import { activityOf } from '@muster/core';
 import type { Assignment, Credential } from '@muster/core';
 import { answeringState, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { failedMoveOf } from './turn-context.ts';
+import { requirementsOf } from '../changes/faults.ts';
 
 /** The decision whether a credential's new value is kept or rolled back. */
 export interface Verdict {
@@ -51,10 +52,6 @@ function checkedCopies(model: Model, credential: string): Assignment[] {
     .filter((copy) => copy.desiredState === 'launched' && copy.role !== 'released')
     .filter((copy) => credentialsOf(model, copy).includes(credential))
     .filter((copy) => requirementsOf(model, copy).check !== null);
-}
-
-function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment) {
-  return storedFacts(snapshot, unit, hash).requirements;
 }
 
 /** Counts even a single crash as a failure, as `musterctl credential set` does. */

@@ -1,4 +1,3 @@
-import { movesUnderWay } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
@@ -15,6 +14,7 @@ import { awayObstacle, failedMoveOf, holdersOf } from './turn-context.ts';
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
+import { movingUnits } from '../model/stored-moves.ts';
 
 export interface CredentialTurns {
   /** The copies that get the latest credential values now. */
@@ -73,14 +73,13 @@ class Decision {
 
   constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: Sample) {
     const { model, turns } = context;
-    const { rebalance, moves } = model.snapshot;
-    const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
+
     this.#context = context;
     this.#model = model;
     this.#units = sample ?? model.credentials;
     this.#settling = new Set(settling);
     this.#busy = new Set([
-      ...moving.flatMap(({ units }) => units),
+      ...movingUnits(model.snapshot),
       ...[...turns].map((turn) => copyOf(turn).unit),
     ]);
     this.#budget = new DownBudget(

@@ -10,6 +10,7 @@ import { awayObstacle, holdersOf, isStartingOn, storedFailureOf } from './turn-c
 import type { Obstacle, TurnContext } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /**
  * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
@@ -24,7 +25,7 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   if (stored !== null) return stored;
   const all = holdersOf(model, name);
   if (all.length === 0) turns.add(copyKey(name, null));
-  const copies = all.filter(({ machine }) => (model.hosts.get(machine)?.rank ?? -1) >= 0);
+  const copies = all.filter(({ machine }) => isSchedulable(model.hosts.get(machine)));
   const updated = copies.filter((copy) => !waitsForTurn(unit, copy));
   const waiting = copies.filter((copy) => waitsForTurn(unit, copy));
   if (waiting.length === 0) {

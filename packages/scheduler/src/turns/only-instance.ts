@@ -8,6 +8,7 @@ import { renewedGroupOf } from '../moves/departure.ts';
 import { orderFor } from '../moves/move-group.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { Obstacle } from './turn-context.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 interface Way extends RestartWay {
   /** Set if no machine has room now, to a moving unit that is about to make room. */
@@ -96,7 +97,7 @@ function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   if (!isLaunched || !serves(model, name, host.id)) return 'is not up';
   // A move waits until older copies have stopped, which never happens where no agent runs.
   const stray = [...(snapshot.states.get(name)?.keys() ?? [])].find(
-    (machine) => machine !== host.id && (hosts.get(machine)?.rank ?? -1) < 0,
+    (machine) => machine !== host.id && !isSchedulable(hosts.get(machine)),
   );
   if (stray !== undefined) return `has an old copy on ${stray}, where musterd was stopped`;
   return dataReason(model, name, hash);
@@ -114,7 +115,7 @@ function dataReason({ snapshot }: Model, name: string, hash: string): string | n
 function unitMakingRoom({ snapshot, hosts, specs }: Model): string | null {
   const found = movesUnderWay(snapshot.moves)
     .filter(({ asker }) => asker.type === 'rolling')
-    .filter(({ from, to }) => [from, to].every((id) => (hosts.get(id)?.rank ?? -1) >= 0))
+    .filter(({ from, to }) => [from, to].every((id) => isSchedulable(hosts.get(id))))
     .flatMap(({ units }) => units)
     .find((name) => specs.get(name)?.requirements.check != null);
   return found ?? null;

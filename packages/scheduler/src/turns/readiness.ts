@@ -5,6 +5,7 @@ import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-
 import type { Model } from '../model/model.ts';
 import { isDownOn, isUpOn } from '../moves/down-budget.ts';
 import { isStartingOn } from './turn-context.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /**
  * Whether a copy can be restarted for a new credential value:
@@ -17,7 +18,7 @@ import { isStartingOn } from './turn-context.ts';
 export type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
 export function readinessOf(model: Model, { unit, machine }: Assignment): Readiness {
-  if ((model.hosts.get(machine)?.rank ?? -1) < 0) return 'away';
+  if (!isSchedulable(model.hosts.get(machine))) return 'away';
   const state = answeringState(model, unit, machine);
   if (state === null) return 'changing';
   if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';

@@ -1,5 +1,5 @@
-import { movesUnderWay, templateOf } from '@muster/core';
-import { addUnit } from '../hosts/host.ts';
+import { templateOf } from '@muster/core';
+import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
@@ -32,6 +32,7 @@ import type { Obstacle, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
 import { checkStatusOn, hasFailedOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
 
 /** The instances of one template that were changed by one request. */
 interface Group {
@@ -120,8 +121,7 @@ class Turns {
 
   decide(): RollingChanges & { readonly obstacles: ReadonlyMap<string, Obstacle> } {
     const { pending, specs, snapshot } = this.#model;
-    const moves = [...(snapshot.rebalance?.moves ?? []), ...movesUnderWay(snapshot.moves)];
-    const moved = new Set(moves.flatMap(({ units }) => units));
+    const moved = movingUnits(snapshot);
     const superseded = new Set(
       [...snapshot.projects.values()].flatMap(({ unwritten }) => unwritten),
     );
@@ -139,7 +139,7 @@ class Turns {
           : this.#admit(next, moved);
       if (obstacle !== null) this.#obstacles.set(next.name, obstacle);
     }
-    const stopping = moves.flatMap(({ order, units }) => (order === 'stop-first' ? units : []));
+    const stopping = unitsStoppedBy(allMoves(snapshot));
     const budget = new DownBudget(this.#model, new Set([...stopping, ...this.#settling]));
     for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
       for (const name of spareInstances(this.#model, template)) budget.spare(name);
@@ -165,7 +165,7 @@ class Turns {
       return group.failure;
     }
     const host = model.hosts.get(holder.machine);
-    if (host === undefined || host.rank < 0) return awayObstacle(model, holder.machine);
+    if (!isSchedulable(host)) return awayObstacle(model, holder.machine);
     const unit = { next, host, group };
     const interrupts =
       restartsCopy(model, next, holder) ||
