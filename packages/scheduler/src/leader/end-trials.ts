@@ -1,36 +1,22 @@
-import type { Clock, ClusterView, CredentialRegistry, Leadership, Log } from '@muster/core';
-import type { Planner } from '../planner/planner.ts';
 import { decideTrials } from '../turns/credential-trials.ts';
 import type { Verdict } from '../turns/credential-trials.ts';
-
-interface Parts {
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
-interface Access {
-  readonly view: Pick<ClusterView, 'snapshot'>;
-  readonly planner: Planner;
-  readonly leadership: Pick<Leadership, 'credentials'>;
-}
+import type { TermContext } from './scheduler-options.ts';
+import type { Model } from '../model/model.ts';
 
 /** Keeps or rolls back new credential values. The next pass retries a write that fails. */
-export async function endTrials(
-  parts: Parts,
-  { view, planner, leadership }: Access,
-): Promise<void> {
+export async function endTrials(context: TermContext, readModel: () => Model): Promise<void> {
+  const { view, clock, log } = context;
   if (![...view.snapshot().credentials.values()].some(({ isOnTrial }) => isOnTrial)) return;
-  for (const verdict of decideTrials(planner.read(), parts.clock.now())) {
+  for (const verdict of decideTrials(readModel(), clock.now())) {
     // A damaged value or a full etcd must not keep the leader from its other work.
-    await writeVerdict(parts, leadership.credentials, verdict).catch((err: unknown) =>
-      parts.log.warn({ err }, 'cannot end the trial of a credential now'),
+    await writeVerdict(context, verdict).catch((err: unknown) =>
+      log.warn({ err }, 'cannot end the trial of a credential now'),
     );
   }
 }
 
 async function writeVerdict(
-  { clock, log }: Parts,
-  credentials: CredentialRegistry,
+  { leadership: { credentials }, clock, log }: TermContext,
   { credential, rollback }: Verdict,
 ): Promise<void> {
   const { name, origin, modRevision } = credential;

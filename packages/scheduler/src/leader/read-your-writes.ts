@@ -1,5 +1,20 @@
 import type { Clock, ClusterView, PlacementChange } from '@muster/core';
-import { catchUpMs, untilSeen } from './until-seen.ts';
+
+/** The timeout for the leader's snapshot to show one of its own writes. */
+export const catchUpMs = 2_000;
+const seenEveryMs = 5;
+
+/** Resolves when `isSeen` returns true, after `catchUpMs`, or when the signal aborts. */
+export async function untilSeen(
+  clock: Pick<Clock, 'monotonic' | 'sleep'>,
+  signal: AbortSignal,
+  isSeen: () => boolean,
+): Promise<void> {
+  const end = clock.monotonic() + catchUpMs;
+  while (!signal.aborted && !isSeen() && clock.monotonic() < end) {
+    await clock.sleep(seenEveryMs, signal);
+  }
+}
 
 /**
  * Delays planning until the snapshot contains the leader's own writes. With an older snapshot the

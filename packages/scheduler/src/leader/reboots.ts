@@ -1,28 +1,12 @@
 import { windowState } from '@muster/core';
-import type {
-  Clock,
-  ClusterSnapshot,
-  ClusterView,
-  EtcdMembers,
-  Leadership,
-  Log,
-  TaskChange,
-} from '@muster/core';
+import type { ClusterSnapshot, EtcdMember, TaskChange } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 import { membersUnknown } from '../reboots/etcd-rule.ts';
-import { MemberWatch, probeEveryMs } from './member-watch.ts';
-import { catchUpMs, untilSeen } from './until-seen.ts';
+import { catchUpMs, untilSeen } from './read-your-writes.ts';
 import { earliest } from './wake-timer.ts';
-
-interface RebootsOptions {
-  readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
-  readonly leadership: Pick<Leadership, 'writeTask'>;
-  readonly members?: EtcdMembers;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import type { TermContext } from './scheduler-options.ts';
 
 type Decided = Reboot & RebootDecision;
 
@@ -31,7 +15,7 @@ type Decided = Reboot & RebootDecision;
  * waits and orders the queue, so a new leader is safe without it.
  */
 export class Reboots {
-  readonly #options: RebootsOptions;
+  readonly #context: TermContext;
   readonly #members: MemberWatch;
   /** Since when each condition of `hasLasted` has held, in boot-clock ms. */
   #since: ReadonlyMap<string, number> = new Map();
@@ -40,16 +24,16 @@ export class Reboots {
   /** Machines whose OS update another machine has already tested. See `RebootContext.tried`. */
   readonly #tried = new Set<string>();
 
-  constructor(options: RebootsOptions) {
-    this.#options = options;
-    this.#members = new MemberWatch(options);
+  constructor(context: TermContext) {
+    this.#context = context;
+    this.#members = new MemberWatch(context);
   }
 
   /**
    * Writes at most one step. Returns when to call again, in boot-clock ms, or null for no deadline.
    */
-  async step(readModel: () => Model, signal: AbortSignal): Promise<number | null> {
-    const { view, leadership, clock, log } = this.#options;
+  async step(readModel: () => Model): Promise<number | null> {
+    const { view, leadership, clock, log, signal } = this.#context;
     const { maintenance, updateGroups } = view.snapshot();
     if (maintenance.size === 0 && updateGroups.size === 0 && this.#since.size === 0) return null;
     const model = readModel();
@@ -71,7 +55,7 @@ export class Reboots {
   }
 
   #decide(model: Model): { readonly decided: readonly Decided[]; readonly wakeAt: number | null } {
-    const { clock } = this.#options;
+    const { clock } = this.#context;
     const [now, at] = [clock.monotonic(), clock.now()];
     const since = new Map<string, number>();
     const deadlines = new Set<number>();
@@ -143,4 +127,41 @@ function changeOf(snapshot: ClusterSnapshot, step: Decided): TaskChange {
     },
     lastCordon: snapshot.lastCordon,
   };
+}
+
+/** How often the members of etcd are probed while a reboot depends on them. */
+export const probeEveryMs = 1_000;
+/** How long a probe's result is valid. It exceeds the probe's own timeout of two seconds. */
+const maxAgeMs = 5_000;
+
+/** Probes the members of etcd in the background, so that a dead one does not block a pass. */
+export class MemberWatch {
+  readonly #context: TermContext;
+  #last: { readonly members: readonly EtcdMember[] | null; readonly askedAt: number } = {
+    members: null,
+    askedAt: -Infinity,
+  };
+  #isAsking = false;
+
+  constructor(context: TermContext) {
+    this.#context = context;
+  }
+
+  /** Returns the latest result, or null if it is stale, and starts a new probe if one is due. */
+  latest(): readonly EtcdMember[] | null {
+    const now = this.#context.clock.monotonic();
+    const { members, askedAt } = this.#last;
+    if (!this.#isAsking && now - askedAt >= probeEveryMs) void this.#ask(now);
+    return now - askedAt <= maxAgeMs ? members : null;
+  }
+
+  async #ask(askedAt: number): Promise<void> {
+    this.#isAsking = true;
+    const members = await this.#context.members?.probe().catch((err: unknown) => {
+      this.#context.log.debug({ err }, 'cannot list the members of etcd');
+      return null;
+    });
+    this.#last = { members: members ?? null, askedAt };
+    this.#isAsking = false;
+  }
 }

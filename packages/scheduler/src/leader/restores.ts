@@ -1,4 +1,3 @@
-import type { Clock, ClusterView, Leadership, Log } from '@muster/core';
 import { previewAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { storedRoutes } from '../addresses/granted-routes.ts';
@@ -12,15 +11,9 @@ import { planReleases } from '../restores/plan-releases.ts';
 import type { ReleasePlan } from '../restores/plan-releases.ts';
 import { planHosts } from '../routes/plan-hosts.ts';
 import { logChanges } from './log-changes.ts';
-import { catchUpMs } from './until-seen.ts';
-import { writeAddresses } from './write-addresses.ts';
-
-interface RestoresOptions {
-  readonly view: Pick<ClusterView, 'atLeast' | 'refresh'>;
-  readonly leadership: Leadership;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import { catchUpMs } from './read-your-writes.ts';
+import { writeAddresses } from './write-records.ts';
+import type { TermContext } from './scheduler-options.ts';
 
 /** A machine that has just come back gets this time to report its units before the hold ends. */
 const reportMs = 3_000;
@@ -30,21 +23,21 @@ const reportMs = 3_000;
  * kept units. Each step follows from the records, so that the next leader can continue.
  */
 export class Restores {
-  readonly #options: RestoresOptions;
+  readonly #context: TermContext;
   /** When this leader first saw each machine during the hold, in boot-clock ms. */
   readonly #seenAt = new Map<string, number>();
   #existed: ReadonlySet<string> = new Set();
   #arrivals: Arrivals | undefined;
 
-  constructor(options: RestoresOptions) {
-    this.#options = options;
+  constructor(context: TermContext) {
+    this.#context = context;
   }
 
   /**
    * Replaces the normal pass during the hold. Returns when to run again, in boot-clock ms, or null.
    */
   async hold(model: Model): Promise<number | null> {
-    const { clock } = this.#options;
+    const { clock } = this.#context;
     const { restore, machines } = model.snapshot;
     const now = clock.monotonic();
     for (const id of machines.keys()) if (!this.#seenAt.has(id)) this.#seenAt.set(id, now);
@@ -52,12 +45,12 @@ export class Restores {
     const reportedAt = Math.max(0, ...this.#seenAt.values()) + reportMs;
     if (now < reportedAt) return reportedAt;
     await this.#nextStep(model, restore);
-    await this.#options.view.refresh(catchUpMs);
+    await this.#context.view.refresh(catchUpMs);
     return clock.monotonic() + 100;
   }
 
   async #nextStep(model: Model, restore: Restore): Promise<unknown> {
-    const { leadership, log } = this.#options;
+    const { leadership, log } = this.#context;
     const { snapshot, kept, absent } = model;
     // Turn restored drains into cordons: they may have ended long ago, and the units be back.
     for (const { task, ...record } of snapshot.maintenance.values()) {
@@ -90,7 +83,7 @@ export class Restores {
     // The operator has confirmed that these machines are off, so record them as accepted losses.
     const lost = [...absent].filter((id) => !snapshot.losses.has(id));
     const late = previewAcceptance(snapshot).missing;
-    await writeAddresses(this.#options, addresses);
+    await writeAddresses(this.#context, addresses);
     const origin = restore.acceptedBy ?? { by: 'musterctl accept' };
     const losses = lost.map((machine) => ({ machine, isForgotten: false, origin }));
     if ((await leadership.endHold({ ...restore, late }, losses)) === 'committed')
@@ -106,14 +99,14 @@ export class Restores {
     const existed = [...kept].filter((name) => snapshot.units.has(name) || this.#existed.has(name));
     this.#existed = new Set(existed);
     const changing = new Set(plan.changes.map(({ unit }) => unit));
-    const timer = new UpTimer({ now: this.#options.clock.monotonic(), arrivals: this.#arrivals });
+    const timer = new UpTimer({ now: this.#context.clock.monotonic(), arrivals: this.#arrivals });
     this.#arrivals = timer.arrivals;
     return planReleases(model, { changing, existed: this.#existed }, timer);
   }
 
   async write({ release, remove }: ReleasePlan): Promise<void> {
     if (release.length + remove.length === 0) return;
-    const { leadership, view, clock, log } = this.#options;
+    const { leadership, view, clock, log } = this.#context;
     const origin = { by: 'the leader', at: clock.now() };
     const writes = release.map(({ unit, machine }) => ({ unit, machine, origin }));
     const revision = await leadership.writeReleases(writes, remove);

@@ -1,22 +1,9 @@
 import { forgetFacts, isRolledOut } from '@muster/core';
-import type {
-  Clock,
-  ClusterSnapshot,
-  ClusterView,
-  Leadership,
-  Log,
-  RolloutStep,
-} from '@muster/core';
+import type { ClusterSnapshot, RolloutStep } from '@muster/core';
 import { nextStep } from '../rollouts/next-step.ts';
-import { catchUpMs, untilSeen } from './until-seen.ts';
+import { catchUpMs, untilSeen } from './read-your-writes.ts';
 import type { Arrivals } from '../placement/up-timer.ts';
-
-interface RolloutsOptions {
-  readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
-  readonly leadership: Pick<Leadership, 'writeRollout'>;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import type { TermContext } from './scheduler-options.ts';
 
 /** The most steps per project and pass. A rollout needs five, and the rest allows for conflicts. */
 const maxSteps = 7;
@@ -26,7 +13,7 @@ const restMsPerUnit = 0.25;
 
 /** Carries out the revisions of all projects, for one term of a leader. `nextStep` decides. */
 export class Rollouts {
-  readonly #options: RolloutsOptions;
+  readonly #context: TermContext;
   /** Since when the copies of each project have been up. */
   readonly #arrivals = new Map<string, Arrivals>();
   /** The last error of each project, and when to retry, in boot-clock ms. */
@@ -35,8 +22,8 @@ export class Rollouts {
   /** Until when each project is throttled, in boot-clock ms, unless its record changes. */
   readonly #resting = new Map<string, { readonly modRevision: number; readonly until: number }>();
 
-  constructor(options: RolloutsOptions) {
-    this.#options = options;
+  constructor(context: TermContext) {
+    this.#context = context;
   }
 
   /**
@@ -44,8 +31,8 @@ export class Rollouts {
    * of a revision at once. A write that fails delays only its project.
    * @returns when to call again even if nothing changes, in boot-clock ms, or null
    */
-  async advance(signal: AbortSignal): Promise<number | null> {
-    const { view, clock, log } = this.#options;
+  async advance(): Promise<number | null> {
+    const { view, clock, log } = this.#context;
     const open = [...view.snapshot().projects.values()].filter((project) => !isRolledOut(project));
     let wakeAt = Infinity;
     // If two projects want the same unit, the earlier apply gets it.
@@ -54,7 +41,7 @@ export class Rollouts {
       try {
         if (failure === undefined || failure.retryAt <= clock.monotonic()) {
           this.#failures.delete(name);
-          wakeAt = Math.min(wakeAt, await this.#advance(name, signal));
+          wakeAt = Math.min(wakeAt, await this.#advance(name));
         }
       } catch (err) {
         const why = String(err);
@@ -70,8 +57,8 @@ export class Rollouts {
   }
 
   /** Advances one project. Returns when to check it again, or Infinity to wait for a change. */
-  async #advance(name: string, signal: AbortSignal): Promise<number> {
-    const { view, clock } = this.#options;
+  async #advance(name: string): Promise<number> {
+    const { view, clock, signal } = this.#context;
     for (let steps = 0; steps < maxSteps && !signal.aborted; steps += 1) {
       const snapshot = view.snapshot();
       const project = snapshot.projects.get(name);
@@ -92,13 +79,13 @@ export class Rollouts {
         this.#resting.set(name, { modRevision: project.modRevision, until });
         return wakeAt;
       }
-      await this.#write(step, signal);
+      await this.#write(step);
     }
     return clock.monotonic() + retryMs;
   }
 
-  async #write(step: RolloutStep, signal: AbortSignal): Promise<void> {
-    const { view, leadership, clock, log } = this.#options;
+  async #write(step: RolloutStep): Promise<void> {
+    const { view, leadership, clock, log, signal } = this.#context;
     const result = await leadership.writeRollout(step);
     const isSeen = (): boolean => isOutdated(step, view.snapshot());
     await untilSeen(clock, signal, isSeen);

@@ -44,6 +44,14 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly observer?: SchedulerObserver;
 }
 
+/** What all parts of the leader share during one term of its leadership. */
+export interface TermContext extends SchedulerOptions {
+  readonly view: ClusterView;
+  readonly leadership: Leadership;
+  /** Aborts when the leadership ends, or when the daemon stops. */
+  readonly signal: AbortSignal;
+}
+
 /** Receives what the scheduler does, for metrics. Must not throw. */
 export interface SchedulerObserver {
   readonly passed: (pass: PassEnd) => void;

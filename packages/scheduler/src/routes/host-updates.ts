@@ -6,6 +6,7 @@ import type {
   Log,
   Revision,
 } from '@muster/core';
+import { warnOnce } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
 import { planHosts } from './plan-hosts.ts';
 
@@ -43,7 +44,7 @@ export class HostUpdates {
   #removals: Times = new Map();
   /** Delays retries, because the snapshot may just not show the last write yet. */
   readonly #retries: Times = new Map();
-  #hasFailed = false;
+  #failures = 0;
   /** Until this time in boot-clock ms, planning is skipped unless a routed address changes. */
   #restsUntil = 0;
 
@@ -89,14 +90,14 @@ export class HostUpdates {
     try {
       for (const { host, record, expect } of writes) {
         if ((await leadership.writeRoute(host, record, expect)) !== 'committed') continue;
-        this.#hasFailed = false;
+        this.#failures = 0;
         if (record === null)
           log.info({ host }, 'removed a host that no unit has named for an hour');
         else log.info({ host, paths: record.paths.map(({ path }) => path) }, 'routes have changed');
       }
     } catch (err) {
-      log[this.#hasFailed ? 'debug' : 'warn']({ err }, 'cannot store routes, will try again');
-      this.#hasFailed = true;
+      this.#failures += 1;
+      warnOnce(log, 'cannot store routes, will try again')(err, this.#failures);
     }
     for (const { host, expect } of writes)
       this.#retries.set(host, { revision: expect, at: clock.monotonic() + againMs });

@@ -1,4 +1,4 @@
-import { isActive, maxTimerSkewMs, sameTimer, timerHistory } from '@muster/core';
+import { isActive, maxTimerSkewMs, sameTimer, timerHistory, warnOnce } from '@muster/core';
 import type {
   Clock,
   ClusterSnapshot,
@@ -32,7 +32,7 @@ export class TimerUpdates {
   /** The latest history of each timer. It can be newer than the record, and outlives the states. */
   readonly #histories = new Map<string, TimerHistory>();
   readonly #attempts = new Map<string, { readonly at: number; readonly expect: number }>();
-  #hasFailed = false;
+  #failures = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -79,10 +79,10 @@ export class TimerUpdates {
     const { leadership, clock, log } = this.#parts;
     try {
       await leadership.writeTimers(writes);
-      this.#hasFailed = false;
+      this.#failures = 0;
     } catch (err) {
-      log[this.#hasFailed ? 'debug' : 'warn']({ err }, 'cannot store timers, will try again');
-      this.#hasFailed = true;
+      this.#failures += 1;
+      warnOnce(log, 'cannot store timers, will try again')(err, this.#failures);
     }
     for (const { unit, expect } of writes)
       this.#attempts.set(unit, { at: clock.monotonic(), expect });

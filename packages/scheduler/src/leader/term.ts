@@ -1,0 +1,292 @@
+import { maxMoves, ReconcileLoop } from '@muster/core';
+import type { AddressChange, Loss, PlacementChange, Revision } from '@muster/core';
+import { isHeld } from '@muster/core/recovery';
+import { KeeperUpdates } from '../files/keeper-updates.ts';
+import type { KeeperStep } from '../files/keeper-updates.ts';
+import { HostUpdates } from '../routes/host-updates.ts';
+import type { HostStep } from '../routes/host-updates.ts';
+import { TimerUpdates } from '../timers/timer-updates.ts';
+import type { TimerStep } from '../timers/timer-updates.ts';
+import { earliest, WakeTimer } from './wake-timer.ts';
+import { brakeRecord, endedLosses, forgottenMachines } from '../liveness/brake.ts';
+import { GarbageCollector } from './garbage-collection.ts';
+import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
+import type { LivenessReport } from '../liveness/failure-detector.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
+import type { Model, UnitSpecCache } from '../model/model.ts';
+import { catchUpMs, ReadYourWrites } from './read-your-writes.ts';
+import { SelfCheck } from '../planner/self-check.ts';
+import { Pace } from './pace.ts';
+import { PlanReport } from './plan-report.ts';
+import { Planner } from '../planner/planner.ts';
+import { Reboots } from './reboots.ts';
+import { Restores } from './restores.ts';
+import type { ReleasePlan } from '../restores/plan-releases.ts';
+import type { TermContext } from './scheduler-options.ts';
+import { Rollouts } from './rollouts.ts';
+import { writeOrder } from './write-order.ts';
+import { countMoves } from './plan-counts.ts';
+import { logChanges } from './log-changes.ts';
+import { nextMoves } from '../moves/mover.ts';
+import type { MoverStep } from '../moves/mover.ts';
+import { Rebalancer } from '../moves/rebalancer.ts';
+import type { RebalanceStep } from '../moves/rebalancer.ts';
+import {
+  whileChangesStand,
+  writeAddresses,
+  writeChanges,
+  writeLosses,
+  writeMoves,
+  writeRebalanceRecord,
+} from './write-records.ts';
+import { endTrials } from './end-trials.ts';
+
+const resyncMs = 30_000;
+const savedRestMs = 100;
+/** Writing this few changes costs so little CPU time that no pause has to follow. */
+const fewChanges = 2;
+/** The most machines that are checked to explain why a unit cannot be placed. */
+const maxReasons = 10;
+/**
+ * The last leader may have lost its lease during one long plan, so a new one catches up in plans of
+ * this size. Its later plans are unlimited, because agents need fewer passes for those.
+ */
+const maxFirstChanges = 1_000;
+
+/** What a term takes over from the scheduler, because it outlasts a change of the leader. */
+interface Lasting {
+  readonly specCache: UnitSpecCache;
+  readonly report: PlanReport;
+  readonly compactMs: () => number | null;
+}
+
+/** Everything that one pass has decided from one snapshot. */
+interface Decisions {
+  readonly plan: Plan;
+  readonly addresses: readonly AddressChange[];
+  readonly keepers: KeeperStep;
+  readonly routes: HostStep;
+  readonly timers: TimerStep;
+  readonly releases: ReleasePlan;
+  readonly brake: ReturnType<typeof brakeRecord>;
+  readonly endedLosses: readonly Loss[];
+  readonly rebalance: RebalanceStep;
+  readonly moves: MoverStep;
+  /** The revisions of the snapshot and of its records, which the writes compare. */
+  readonly revisions: Readonly<Record<'snapshot' | 'brake' | 'rebalance' | 'moves', Revision>>;
+}
+
+/**
+ * One term of a leader. It holds all state that another leader's writes would make stale. In each
+ * pass, `Planner` decides from one snapshot and `Leadership` writes. A second pass over the same
+ * snapshot writes nothing, and without a snapshot there is no plan.
+ */
+export class Term {
+  readonly #context: TermContext;
+  readonly #lasting: Lasting;
+  readonly #loop: ReconcileLoop;
+  readonly #wakeTimer: WakeTimer;
+  readonly #planner: Planner;
+  readonly #readYourWrites: ReadYourWrites;
+  readonly #selfCheck: SelfCheck;
+  readonly #failureDetector: FailureDetector;
+  readonly #rollouts: Rollouts;
+  readonly #reboots: Reboots;
+  readonly #restores: Restores;
+  readonly #routes: HostUpdates;
+  readonly #timers: TimerUpdates;
+  readonly #keepers: KeeperUpdates;
+  readonly #rebalancer = new Rebalancer();
+  readonly #pace = new Pace();
+  /** What the previous plan hands on to the next one. */
+  #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
+  /** For each unit, the number of consecutive passes in which etcd has refused its change. */
+  #conflicts: ReadonlyMap<string, number> = new Map();
+  #maxChanges = maxFirstChanges;
+  #lastError = '';
+
+  constructor(context: TermContext, lasting: Lasting) {
+    const { view, clock, observer, signal } = context;
+    this.#context = context;
+    this.#lasting = lasting;
+    this.#planner = new Planner(view, lasting.specCache);
+    this.#readYourWrites = new ReadYourWrites(view, clock);
+    this.#selfCheck = new SelfCheck(context);
+    this.#failureDetector = new FailureDetector(context);
+    this.#rollouts = new Rollouts(context);
+    this.#reboots = new Reboots(context);
+    this.#restores = new Restores(context);
+    this.#routes = new HostUpdates(context);
+    this.#timers = new TimerUpdates(context);
+    this.#keepers = new KeeperUpdates(context);
+    this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
+    this.#loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#pass(),
+      resyncMs,
+      restMs: (passMs) => this.#pace.restMs(passMs),
+      savedRestMs,
+      maxBackoffMs: 2_000,
+      onFailure: (err, failures) => this.#logFailure(err, failures),
+      ...(observer === undefined ? {} : { onPass: observer.passed }),
+    });
+  }
+
+  /** Runs all background duties of a leader until the term ends. */
+  async run(): Promise<void> {
+    const { view, leadership, clock, log, signal, whileLeading } = this.#context;
+    const { compactMs } = this.#lasting;
+    const unsubscribe = view.onChange(() => this.#loop.kick());
+    const duties = [
+      whileLeading?.({ view, leadership }, signal),
+      this.#loop.run(signal),
+      new GarbageCollector({ view, leadership, clock, log, compactMs }).run(signal),
+    ];
+    await Promise.all(duties);
+    unsubscribe();
+  }
+
+  /** Warns only once about a repeated error, because a full etcd stays full for a long time. */
+  #logFailure(err: unknown, failures: number): void {
+    const level = failures === 1 || String(err) !== this.#lastError ? 'warn' : 'debug';
+    this.#lastError = String(err);
+    this.#context.log[level]({ err, failures }, 'placing units failed, will try again');
+  }
+
+  async #pass(): Promise<void> {
+    const context = this.#context;
+    const { view, clock, signal } = context;
+    const read = (): Model => this.#planner.read();
+    this.#pace.begin();
+    await this.#readYourWrites.catchUp(signal);
+    if (signal.aborted) return;
+    if (isHeld(view.snapshot().restore))
+      return this.#wakeTimer.set(await this.#restores.hold(read()));
+    await endTrials(context, read);
+    const rolloutsAt = await this.#rollouts.advance();
+    const decided = await this.#failureDetector.check(read, (report) => this.#decide(report));
+    const { plan, addresses, releases, brake, moves, revisions } = decided;
+    const wakeAt = earliest([plan.wakeAt, rolloutsAt, releases.wakeAt]);
+    this.#wakeTimer.set(wakeAt);
+    this.#lasting.report.log(plan);
+    if (signal.aborted) return;
+
+    // Keepers come first, because ending a loss removes the record that says why one is replaced.
+    await this.#keepers.write(decided.keepers);
+    await writeLosses(context, decided, revisions.brake);
+    await this.#timers.write(decided.timers);
+    // The plan depends on the records of rolling changes and moves, so it is dropped without them.
+    if (!(await writeChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
+    await this.#restores.write(releases);
+    if (!(await writeRebalanceRecord(context, decided.rebalance, revisions.rebalance)))
+      return this.#loop.kick();
+    const movesAt = clock.monotonic();
+    if (!(await writeMoves(context, moves, revisions.moves))) return this.#loop.kick();
+    // After writing a long record, pause in full, so that its next write carries many changes.
+    if ((moves.moves?.length ?? 0) < maxMoves) this.#pace.waited(clock.monotonic() - movesAt);
+    if (signal.aborted) return;
+    // A path is removed before its last address, or proxies would answer it with 503 in between.
+    await this.#routes.write(decided.routes);
+    if (plan.changes.length > 0) return this.#commitPlacements(decided);
+
+    await writeAddresses(context, addresses);
+    // Reboots are decided only from a snapshot that has all other decisions, including the brake's.
+    if (brake !== null || moves.moves !== null) return;
+    if (addresses.length + plan.changeWrites.length > 0) return;
+    this.#wakeTimer.set(earliest([wakeAt, await this.#reboots.step(read)]));
+  }
+
+  async #commitPlacements({ plan, addresses, revisions }: Decisions): Promise<void> {
+    const { view, leadership, clock, log, observer, signal } = this.#context;
+    const writtenAt = clock.monotonic();
+    this.#readYourWrites.begin();
+    const ordered = this.#timers.stamped(writeOrder(plan.changes));
+    const changes = whileChangesStand(view.snapshot(), ordered);
+    const results = await leadership.commit(changes);
+    observer?.committed(results);
+    const committed = changes.filter((_, i) => results[i] === 'committed');
+    this.#readYourWrites.end(committed);
+    logChanges(log, committed);
+    const refused = changes.filter((_, i) => results[i] === 'conflict');
+    if (refused.length > 0) this.#loop.kick();
+    await writeAddresses(this.#context, addresses);
+    await this.#readYourWrites.catchUp(signal);
+    if (plan.changes.length + addresses.length <= fewChanges)
+      this.#pace.waited(clock.monotonic() - writtenAt);
+    await this.#catchUpAfterConflicts(refused, revisions.snapshot);
+  }
+
+  /** If etcd has refused changes, the view was stale. It has to catch up before the next plan. */
+  async #catchUpAfterConflicts(refused: PlacementChange[], revision: Revision): Promise<void> {
+    const { view } = this.#context;
+    const before = this.#conflicts;
+    this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
+    const inARow = [...this.#conflicts.values()].reduce((a, b) => Math.max(a, b), 0);
+    if (inARow === 1) await view.atLeast(revision + 1, catchUpMs);
+    if (inARow > 1) await view.refresh(catchUpMs);
+    if (inARow > 2) {
+      const units = [...this.#conflicts.keys()].join(', ');
+      throw new Error(`etcd refuses the changes of ${units}, although the cluster was read again`);
+    }
+  }
+
+  #decide(report: LivenessReport): Decisions {
+    const { clock } = this.#context;
+    const { model, now, absentSince, brake } = report;
+    const { snapshot } = model;
+    const plan = this.#plan(report);
+    const rebalance = this.#rebalancer.step(model, plan, { now, at: clock.now() });
+    const moves = nextMoves(model, plan, clock.now());
+    const keepers = this.#keepers.decide(snapshot);
+    const addresses = this.#planner.addresses.plan(model, plan, absentSince);
+    const routes = this.#routes.decide(snapshot, this.#planner.addresses.routed, addresses);
+    const timers = this.#timers.decide(snapshot, this.#planner.openTimers);
+    const deadlines = [plan, report, rebalance, keepers, routes, timers].map((each) => each.wakeAt);
+    return {
+      plan: { ...plan, wakeAt: earliest(deadlines) },
+      addresses,
+      keepers,
+      routes,
+      timers,
+      releases: this.#restores.decide(model, plan),
+      brake: brake && brakeRecord(snapshot, brake.decision, brake.input),
+      endedLosses: endedLosses(model),
+      rebalance: rebalance.step,
+      moves,
+      revisions: {
+        snapshot: snapshot.revision,
+        brake: snapshot.brake?.modRevision ?? 0,
+        rebalance: snapshot.rebalance?.modRevision ?? 0,
+        moves: snapshot.moves?.modRevision ?? 0,
+      },
+    };
+  }
+
+  #plan({ model, now, absentSince, brake }: LivenessReport): Plan {
+    const { snapshot } = model;
+    const options: PlanOptions = {
+      now,
+      absentSince,
+      certainAfterMs: this.#context.machineTtlMs + absenceMarginMs,
+      forgotten: forgottenMachines(model),
+      ...this.#previous,
+      maxReasons,
+      maxChanges: this.#maxChanges,
+    };
+    const plan = this.#selfCheck.checked(this.#planner, { model, options });
+    const { relocations, observedConditions, arrivals } = plan;
+    this.#previous = { relocations, observedConditions, arrivals };
+    if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;
+    const size = { units: snapshot.units.size, machines: snapshot.machines.size };
+    this.#pace.planned(size);
+    this.#context.observer?.planned({
+      ...size,
+      unplaced: plan.unplaced.length,
+      absent: model.absent.size,
+      isBraked: brake !== null && brake.decision !== 'off',
+      ...countMoves(snapshot),
+      snapshot,
+    });
+    return plan;
+  }
+}

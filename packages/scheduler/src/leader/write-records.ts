@@ -1,0 +1,130 @@
+import { changeOf, StoreFullError } from '@muster/core';
+import type {
+  AddressChange,
+  ChangeWrite,
+  ClusterSnapshot,
+  Loss,
+  PlacementChange,
+  Revision,
+} from '@muster/core';
+import type { Plan } from '../placement/plan.ts';
+import { catchUpMs, untilSeen } from './read-your-writes.ts';
+import type { MoverStep } from '../moves/mover.ts';
+import type { RebalanceStep } from '../moves/rebalancer.ts';
+import type { brakeRecord } from '../liveness/brake.ts';
+import type { TermContext } from './scheduler-options.ts';
+
+/**
+ * Writes the records of rolling changes, and waits briefly until the snapshot contains them.
+ * @returns false after a conflict, or if another daemon leads
+ */
+export async function writeChanges(
+  { view, leadership, clock, log, signal }: TermContext,
+  { changeWrites: writes, changes }: Pick<Plan, 'changeWrites' | 'changes'>,
+): Promise<boolean> {
+  if (writes.length === 0) return true;
+  const known = new Set(writes.flatMap(({ name }) => view.snapshot().changes.get(name)?.failures));
+  const result = await leadership.writeChanges(writes).catch(async (error: unknown) => {
+    // A full etcd still deletes keys, and destroyed units must stop even without these records.
+    if (error instanceof StoreFullError)
+      await leadership.commit(changes.filter(({ unitRevision }) => unitRevision === 0));
+    throw error;
+  });
+  const isSeen = ({ name, expect }: ChangeWrite): boolean =>
+    (view.snapshot().changes.get(name)?.modRevision ?? 0) !== expect;
+  await untilSeen(clock, signal, () => writes.every(isSeen));
+  if (result !== 'committed') return false;
+  for (const failure of writes.flatMap(({ record }) => record?.failures ?? [])) {
+    const { unit, machine, reason, rolledBack } = failure;
+    if (!known.has(failure)) log.warn({ unit, machine, reason, rolledBack }, 'a change has failed');
+  }
+  return true;
+}
+
+/**
+ * Makes each change conditional on the record of its rolling change being unchanged.
+ * @param snapshot - has to contain the records that this pass has written
+ */
+export function whileChangesStand(
+  snapshot: ClusterSnapshot,
+  changes: readonly PlacementChange[],
+): readonly PlacementChange[] {
+  if (snapshot.changes.size === 0) return changes;
+  return changes.map((change) => {
+    const record = change.assign.length === 0 ? null : changeOf(snapshot, change.unit);
+    if (record === null) return change;
+    return { ...change, whileChange: { name: record.name, modRevision: record.modRevision } };
+  });
+}
+
+/** Like `writeChanges`, but for the tasks of machines and the `moves` record. */
+export async function writeMoves(
+  { view, leadership, clock, log, signal }: TermContext,
+  { moves, maintenance }: MoverStep,
+  movesRevision: Revision,
+): Promise<boolean> {
+  // Tasks come first, so that a failure is recorded before its move is removed.
+  for (const record of maintenance) {
+    const { machine, task, modRevision } = record;
+    const result = await leadership.writeMaintenance(record);
+    const revision = (): Revision | undefined =>
+      view.snapshot().maintenance.get(machine)?.modRevision;
+    await untilSeen(clock, signal, () => revision() !== modRevision);
+    if (result !== 'committed') return false;
+    log.info({ machine, state: task?.state, failed: task?.failed }, 'draining a machine');
+  }
+  if (moves === null) return true;
+  const result = await leadership.writeMoves(moves, movesRevision);
+  const revision = (): Revision => view.snapshot().moves?.modRevision ?? 0;
+  await untilSeen(clock, signal, () => revision() !== movesRevision);
+  if (result !== 'committed') return false;
+  log.debug({ moves }, 'moving units');
+  return true;
+}
+
+/** Like `writeChanges`, but for the `rebalance` record, which must have the revision `expect`. */
+export async function writeRebalanceRecord(
+  { view, leadership, clock, log, signal }: TermContext,
+  step: RebalanceStep,
+  expect: Revision,
+): Promise<boolean> {
+  if (step === null) return true;
+  const record = step.type === 'write' ? step.record : null;
+  const result = await leadership.writeRebalance(record, expect);
+  await untilSeen(clock, signal, () => (view.snapshot().rebalance?.modRevision ?? 0) !== expect);
+  if (result !== 'committed') return false;
+  if (record === null) log.info({}, 'the rebalance is over');
+  else if (record.end?.type === 'failed') log.warn({ ...record }, 'the rebalance has failed');
+  else log.info({ ...record }, 'rebalancing');
+  return true;
+}
+
+/** Writes the `brake` record if it has changed, and removes obsolete loss records. */
+export async function writeLosses(
+  { leadership, clock, log }: TermContext,
+  {
+    brake: record,
+    endedLosses,
+  }: { brake: ReturnType<typeof brakeRecord>; endedLosses: readonly Loss[] },
+  recordRevision: Revision,
+): Promise<void> {
+  if (record !== null) {
+    const result = await leadership.writeBrake({ ...record, at: clock.now() }, recordRevision);
+    const message = record.isOn
+      ? 'the brake is on: units of absent machines stay where they are'
+      : 'the brake is off';
+    if (result === 'committed') log.warn({ ...record }, message);
+  }
+  if (endedLosses.length > 0) await leadership.endLosses(endedLosses);
+}
+
+/** Writes addresses, and waits until the snapshot has them, or the next pass would repeat them. */
+export async function writeAddresses(
+  { view, leadership }: TermContext,
+  changes: readonly AddressChange[],
+): Promise<void> {
+  if (changes.length === 0) return;
+  const revision = await leadership.writeAddresses(changes);
+  if (revision !== null)
+    await view.atLeast(revision, catchUpMs).catch(() => view.refresh(catchUpMs));
+}
