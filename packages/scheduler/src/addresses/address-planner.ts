@@ -2,8 +2,7 @@ import type { AddressChange, ChangedRecords } from '@muster/core';
 import { hostUsesOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
 import type { Absences, Plan } from '../placement/plan.ts';
-import { awaitedRoutes } from './awaited-routes.ts';
-import { hasOpenRoutes, storedRoutes } from './granted-routes.ts';
+import { awaitedRoutes, hasOpenRoutes, storedRoutes } from './address-routes.ts';
 import { addressChange } from './listed-copies.ts';
 
 /**

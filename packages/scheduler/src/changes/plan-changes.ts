@@ -13,7 +13,7 @@ import type { Review } from './review.ts';
 import { companionsOf, withRollback } from './rollbacks.ts';
 
 /** The evaluations of rolling changes, by the name of the template or unit. */
-export type Reviews = ReadonlyMap<string, Review>;
+type Reviews = ReadonlyMap<string, Review>;
 
 /**
  * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves

@@ -96,7 +96,7 @@ export class CapacityIndex {
 }
 
 /** The hosts that lack resources for a unit which has no allocation on them yet. */
-export interface FullHosts {
+interface FullHosts {
   /** Whether all hosts that suit the unit are known to lack resources. */
   readonly isEverywhere: boolean;
   /** Whether the host is already known to lack resources. */

@@ -2,9 +2,8 @@ import type { Refusal } from '@muster/core';
 import { compileGlob, isHolder } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Constraint } from './constraint.ts';
+import type { Constraint, ConstraintContext } from './constraint.ts';
 import type { Host } from '../hosts/host.ts';
-import type { ConstraintContext } from './context.ts';
 
 function missingPeerReason(
   unit: UnitSpec,

@@ -1,15 +1,66 @@
 import type { Requirements } from '@muster/core';
+import { metadataMismatch, podmanMismatch } from '@muster/core';
+import { architectureMismatch, unknownFileSupport } from '@muster/core/files';
+import { haproxyMismatch } from '@muster/core/routes';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { refusalFor } from './constraint.ts';
+import { machineConstraint, refusalFor } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
-import { architecture, fileSupport } from './files.ts';
-import { haproxy } from './haproxy.ts';
-import { machineId } from './machine-id.ts';
-import { metadata } from './metadata.ts';
-import { checks, once, routing } from './older-musterd.ts';
-import { quadlet } from './quadlet.ts';
-import { retiring } from './retiring.ts';
+
+/** `agent.enabled: false` on a machine: it takes no units, and its units have to leave. */
+const retiring = machineConstraint([], (_, { isRetiring }) =>
+  isRetiring ? 'it runs no units any more (agent.enabled is false there)' : null,
+);
+
+/** `MachineID=` has to be the machine's id, or its first 8 digits. */
+const machineId = machineConstraint(['machineId'], (requirements, { id }) => {
+  const wanted = requirements.machineId;
+  if (wanted === null || wanted === id || wanted === id.slice(0, 8)) return null;
+  return `MachineID=${wanted} is another machine`;
+});
+
+/** `MachineMetadata=` has to match the machine's metadata. */
+const metadata = machineConstraint(['metadata', 'metadataTests'], (requirements, machine) =>
+  metadataMismatch(requirements, machine.metadata),
+);
+
+/** Each destination of `Files=` needs a line for the machine's architecture. */
+const architecture = machineConstraint(['files'], ({ files }, machine) =>
+  architectureMismatch(files, machine.architecture),
+);
+
+/** Rejects a musterd that is too old for `Files=`: it could not parse the assignment. */
+const fileSupport = machineConstraint(['files'], ({ files }, machine) =>
+  unknownFileSupport(files, machine),
+);
+
+/** The unit of a Quadlet file needs a podman whose generator knows the types of its files. */
+const quadlet = machineConstraint(['needsQuadlet', 'laterQuadletType'], (needs, { podman }) =>
+  podmanMismatch(needs, podman),
+);
+
+/** The unit with `Proxy=` needs an HAProxy that understands the file which musterd writes. */
+const haproxy = machineConstraint(['proxy'], (needs, machine) =>
+  haproxyMismatch(needs, machine.haproxy),
+);
+
+/** An older musterd cannot parse an assignment with `Once=yes`, and would never run the job. */
+const once = machineConstraint(['isOnce'], ({ isOnce }, { knowsOnce }) =>
+  isOnce && !knowsOnce ? 'its musterd is too old for Once=yes' : null,
+);
+
+/** An older musterd would report a copy as up without a health check, and stop it undrained. */
+const checks = machineConstraint(['replacement'], ({ replacement }, { knowsChecks }) => {
+  const { newerOption: option } = replacement;
+  return option !== undefined && !knowsChecks ? `its musterd is too old for ${option}=` : null;
+});
+
+/** An older musterd would not choose a port, configure the proxy, or wait for proxies. */
+const routing = machineConstraint(['routingOption'], ({ routingOption }, { knowsRoutes }) =>
+  routingOption !== undefined && !knowsRoutes
+    ? `its musterd is too old for ${routingOption}`
+    : null,
+);
 
 /** The order matters, because users see the reason of the first mismatch. */
 const machineConstraints: readonly MachineConstraint[] = [

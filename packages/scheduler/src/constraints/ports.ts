@@ -3,7 +3,7 @@ import type { PortClaim } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import type { ConstraintContext } from './context.ts';
+import type { ConstraintContext } from './constraint.ts';
 import { readResourceUser } from '../hosts/previous-content.ts';
 import { presentState } from '../hosts/unit-status.ts';
 import { hasPort, portPhrase, findPortConflict } from '../hosts/host-resources.ts';

@@ -1,10 +1,10 @@
 import type { ClusterSnapshot, PlacementChange } from '@muster/core';
 import { forgottenMachines } from '../liveness/brake.ts';
-import type { Unplaced } from '../placement/plan.ts';
+import type { Plan, Unplaced } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import type { UnitSpecCache, Model } from '../model/model.ts';
+import type { Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { planPlacements } from '../planner/plan-placements.ts';
-import type { Plan } from '../placement/plan.ts';
 
 /**
  * What the leader would decide about a snapshot if it did not have to wait. Absent machines count

@@ -8,7 +8,7 @@ import { DownBudget, unspent } from '../moves/down-budget.ts';
 import { startOfMove } from '../moves/move-group.ts';
 import { jobsOfMove } from '../moves/move-progress.ts';
 import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
-import { waitsForUnhealthy } from '../moves/unhealthy-successor.ts';
+import { waitsForUnhealthy } from '../moves/successors.ts';
 import { isStarting } from '../reboots/staying-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';

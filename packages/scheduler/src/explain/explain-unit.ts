@@ -1,11 +1,15 @@
 import {
   changeOf,
   checkNote,
+  failureText,
+  formatTimeSpan,
   heldBackNote,
-  isTrigger,
+  isDown,
   isHolder,
+  isTrigger,
   parseUnitName,
   predecessorsOf,
+  rescheduleDelayMs,
 } from '@muster/core';
 import type {
   Assignment,
@@ -18,13 +22,14 @@ import type {
 } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { failureNote } from './explain-failure.ts';
 import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
-import { isRunning, isWanted } from '../hosts/unit-status.ts';
+import { answeringState, conditionOn, isRunning, isWanted } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { dataPhrase, homeOf } from '../constraints/sticky.ts';
 import { restartWay } from '../turns/only-instance.ts';
+import type { Model } from '../model/model.ts';
+import { failuresOf } from '../placement/failures.ts';
 
 /** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
 export function explainUnit(
@@ -275,4 +280,29 @@ function wayNotes(
 
 function byMachine(verdicts: readonly MachineVerdict[]): MachineVerdict[] {
   return [...verdicts].sort((a, b) => (a.machine < b.machine ? -1 : 1));
+}
+
+/** Says in one sentence what happens to a unit that has failed on its machine, or returns null. */
+function failureNote(
+  model: Model,
+  { name, requirements }: UnitSpec,
+  machine: string,
+): string | null {
+  const state = answeringState(model, name, machine);
+  // systemd is still trying, or `Reschedule=` does not apply because there was no error.
+  if (state === null || (state.problem === null && !isDown(state))) return null;
+  if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
+  const why =
+    state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
+  const failed = `it has failed on ${machine} (${why})`;
+  const { reschedule } = requirements;
+  if (reschedule === null) return `${failed} and stays there: it has no Reschedule=on-failure`;
+  const attempts = failuresOf(model, name)?.attempts ?? 0;
+  if (attempts >= reschedule.limit) {
+    const times = attempts === 1 ? 'once' : `${attempts} times`;
+    return `${failed} and was tried elsewhere ${times}, which is all that RescheduleLimit= allows`;
+  }
+  const of = reschedule.limit === Infinity ? '' : ` of ${reschedule.limit}`;
+  const delay = formatTimeSpan(rescheduleDelayMs(reschedule, attempts));
+  return `${failed}: attempt ${attempts + 1}${of} elsewhere comes ${delay} after the leader has seen it`;
 }

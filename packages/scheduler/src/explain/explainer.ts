@@ -3,13 +3,14 @@ import { explainUnit } from './explain-unit.ts';
 import { dryRun, maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import type { UnitSpecCache } from '../model/model.ts';
+import type { Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { pendingUnits, unitsWithoutPlace } from './pending.ts';
-import { explainReboots } from './explain-reboots.ts';
 import { previewUnits } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainWaiting } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
+import { decideReboots } from '../reboots/decide-reboots.ts';
 
 /** The results for one snapshot. They are dropped together with it. */
 interface CachedResults {
@@ -68,4 +69,25 @@ export function createExplainer(): Explainer {
       explainMove(buildModel(snapshot, of(snapshot).specs), unit, machine),
     preview: (snapshot, request) => previewUnits(snapshot, request, new Map(of(snapshot).specs)),
   };
+}
+
+/** Explains what each reboot waits for, by deciding as a newly elected leader would. */
+function explainReboots(
+  model: Model,
+  { at, members }: Parameters<Explainer['reboots']>[1],
+): ReturnType<Explainer['reboots']> {
+  const context = {
+    model,
+    at,
+    members: () => members,
+    hasLasted: () => false,
+    givenUp: [],
+    tried: new Set<string>(),
+  };
+  return new Map(
+    decideReboots(context).map(({ id, task, next, why }) => [
+      id,
+      { why, isWaiting: (next ?? task).state === 'waiting' },
+    ]),
+  );
 }

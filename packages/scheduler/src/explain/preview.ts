@@ -14,10 +14,10 @@ import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { rollingMoves } from './rolling-moves.ts';
-import type { UnitSpecCache } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
-export type PreviewRequest = Parameters<Explainer['preview']>[1];
+type PreviewRequest = Parameters<Explainer['preview']>[1];
 
 /** The simulation stops after this many plans. A cluster normally settles in fewer. */
 const maxPlans = 12;

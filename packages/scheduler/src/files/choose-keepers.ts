@@ -4,7 +4,7 @@ import type { ClusterSnapshot, Machine } from '@muster/core';
 /** The number of keepers with an external etcd. With a managed one, all servers are keepers. */
 const wanted = 3;
 
-export interface KeeperInput {
+interface KeeperInput {
   readonly snapshot: Pick<ClusterSnapshot, 'keepers' | 'machines' | 'losses'>;
   /** The ids of the servers of muster's own etcd. Null if etcd is external. */
   readonly servers: readonly string[] | null;

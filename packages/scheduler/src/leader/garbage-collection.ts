@@ -3,7 +3,7 @@ import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } f
 import { isHeld, keptCopies } from '@muster/core/recovery';
 import { UnusedTrees } from '../files/unused-trees.ts';
 
-export interface GarbageCollectorOptions {
+interface GarbageCollectorOptions {
   readonly view: ClusterView;
   readonly leadership: Leadership;
   readonly clock: Clock;
@@ -19,7 +19,7 @@ const everyMs = 60_000;
 const unusedMs = 10 * 60_000;
 
 /** An unreferenced `file/` key, and since when this leader has seen it so, in boot-clock ms. */
-export interface Unused {
+interface Unused {
   readonly revision: Revision;
   readonly since: number;
 }

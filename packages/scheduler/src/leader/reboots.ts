@@ -130,12 +130,12 @@ function changeOf(snapshot: ClusterSnapshot, step: Decided): TaskChange {
 }
 
 /** How often the members of etcd are probed while a reboot depends on them. */
-export const probeEveryMs = 1_000;
+const probeEveryMs = 1_000;
 /** How long a probe's result is valid. It exceeds the probe's own timeout of two seconds. */
 const maxAgeMs = 5_000;
 
 /** Probes the members of etcd in the background, so that a dead one does not block a pass. */
-export class MemberWatch {
+class MemberWatch {
   readonly #context: TermContext;
   #last: { readonly members: readonly EtcdMember[] | null; readonly askedAt: number } = {
     members: null,

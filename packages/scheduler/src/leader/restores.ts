@@ -1,6 +1,6 @@
 import { previewAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
-import { storedRoutes } from '../addresses/granted-routes.ts';
+import { storedRoutes } from '../addresses/address-routes.ts';
 import { addressChange } from '../addresses/listed-copies.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';

@@ -1,6 +1,6 @@
 import { linkSignals } from '@muster/core';
 import type { ClusterView, Leadership, Revision } from '@muster/core';
-import type { UnitSpecCache } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpMs } from './read-your-writes.ts';
 import { PlanReport } from './plan-report.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';

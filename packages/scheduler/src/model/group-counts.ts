@@ -6,7 +6,7 @@ import { GlobIndex, startOf } from '../collections/glob-index.ts';
 import type { HostIndex } from './host-index.ts';
 
 /** How many units of one group each host has. */
-export class GroupCount {
+class GroupCount {
   readonly #byHost = new Map<Host, number>();
   /** A histogram: for each unit count, the number of hosts that have that count. */
   readonly #machines = new Map<number, number>();

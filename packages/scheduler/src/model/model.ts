@@ -1,15 +1,12 @@
-import type { ConstraintContext } from '../constraints/context.ts';
+import type { ConstraintContext } from '../constraints/constraint.ts';
 import type { ClusterSnapshot } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { UnitSpecCache } from './read-unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { HostIndex } from './host-index.ts';
 import type { AffinityGraph } from '../constraints/affinity-graph.ts';
 import type { ReplacementGraph } from '../constraints/replacement-graph.ts';
 import type { GroupCounts } from './group-counts.ts';
 import type { CredentialIndex } from './credential-index.ts';
-
-export type { UnitSpecCache };
 
 /** The cluster as one plan sees it: the snapshot and what is derived from it. */
 export interface Model extends ConstraintContext {

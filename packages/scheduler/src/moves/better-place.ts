@@ -5,8 +5,7 @@ import { describeLoad, loadOf } from '../hosts/load.ts';
 import { ReversePreferences } from './reverse-preferences.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveGroup } from './move-group.ts';
-import { groupRejectionReason } from '../selection/group-filter.ts';
-import { hostsFor } from '../selection/feasible-hosts.ts';
+import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { failuresOf } from '../placement/failures.ts';
 import {
@@ -25,7 +24,7 @@ export interface RebalanceState {
   readonly reversePreferences: ReversePreferences;
 }
 
-export interface Improvement {
+interface Improvement {
   readonly to: Host;
   readonly gain: string;
 }
@@ -65,7 +64,7 @@ export function isBetter(state: RebalanceState, group: MoveGroup, { from, to }: 
   return isTaken;
 }
 
-export interface MovePath {
+interface MovePath {
   readonly from: Host;
   readonly to: Host;
 }

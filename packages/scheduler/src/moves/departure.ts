@@ -15,8 +15,7 @@ import {
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { renewalOf } from '../model/rolling-units.ts';
-import { hostsFor } from '../selection/feasible-hosts.ts';
-import { groupRejectionReason } from '../selection/group-filter.ts';
+import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
 import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, scorerFor } from '../selection/score.ts';
 import type { DownBudget } from './down-budget.ts';

@@ -27,10 +27,9 @@ import { renewalOf, specOn } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
 import { withStage } from './move-slots.ts';
-import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
+import { isCalledOff, keepSuccessors, mayPassSoon, prepareSuccessors } from './successors.ts';
 import { nextPause, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
-import { mayPassSoon } from './unhealthy-successor.ts';
 import { changeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 

@@ -17,17 +17,19 @@ import type {
   Unit,
 } from '@muster/core';
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
+import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { hasToEndFirst, leavingAssignment } from './leaving.ts';
 import { leftMachines } from './left-machines.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { presentContent } from '../model/rolling-units.ts';
-import { credentialRevisionFor } from './credential-revision.ts';
-import { homeChange } from './home.ts';
+import { presentContent, textNeedsRestart } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { decideRuns, isSameRun } from './runs.ts';
 import { wasUp } from './was-up.ts';
+import { latestCredentialRevision } from '../model/credential-index.ts';
+import { homeOf } from '../constraints/sticky.ts';
+
+type Next = Omit<Assignment, 'modRevision'>;
 
 /** Adds a change to the plan if the unit's stored records differ from the desired placements. */
 export function recordChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
@@ -218,7 +220,7 @@ export function assignmentFor(
   model: Model,
   unit: Unit,
   { place, stored, hasTurn = false, hasCredentialTurn = false }: Place,
-): Omit<Assignment, 'modRevision'> {
+): Next {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
   // A renamed unit must never start beside the old unit: see `getsNoFile`.
@@ -232,7 +234,7 @@ export function assignmentFor(
     ? stored.onPartition === 'stop'
     : isWaitingHeir || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
-  const next: Omit<Assignment, 'modRevision'> = {
+  const next: Next = {
     unit: unit.name,
     machine: place.machine,
     hash,
@@ -254,9 +256,9 @@ export function assignmentFor(
 /** Carries `Assignment.restartOf` over for a launched holder, unless this plan changes it. */
 function withRestartOf(
   { checkRestarts }: PlanState,
-  next: Omit<Assignment, 'modRevision'>,
+  next: Next,
   stored: Assignment | undefined,
-): Omit<Assignment, 'modRevision'> {
+): Next {
   const decided = checkRestarts.get(copyKey(next.unit, next.machine));
   const restartOf = decided === undefined ? stored?.restartOf : decided;
   const isToRun = next.role === 'holder' && next.desiredState === 'launched';
@@ -264,7 +266,7 @@ function withRestartOf(
 }
 
 /** Marks an assignment as paused, and stops the unit if it is a timer, socket or path unit. */
-function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignment, 'modRevision'> {
+function pausedAssignment(usual: Next): Next {
   const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
   return { ...usual, desiredState, isPaused: true };
 }
@@ -291,10 +293,7 @@ function contentFor(
 }
 
 /** Compares all fields except `run` and `restartOf`, which are added later. */
-export function sameAssignment(
-  a: Assignment | undefined,
-  b: Omit<Assignment, 'modRevision'>,
-): boolean {
+export function sameAssignment(a: Assignment | undefined, b: Next): boolean {
   return (
     a !== undefined &&
     a.hash === b.hash &&
@@ -324,4 +323,55 @@ export function isSamePlacement(
     ) &&
     JSON.stringify(stored?.failures ?? null) === JSON.stringify(failures)
   );
+}
+
+/**
+ * Returns the `credentialRevision` of a new assignment. A copy keeps its old one until its turn,
+ * unless it is started anyway: then it gets the latest, which saves a second restart.
+ */
+function credentialRevisionFor(
+  model: Model,
+  next: Next,
+  { stored, hasTurn }: { readonly stored: Assignment | undefined; readonly hasTurn: boolean },
+): Revision {
+  const kept = stored?.credentialRevision ?? 0;
+  const latest = latestCredentialRevision(model, next);
+  if (latest <= kept || next.role === 'released') return kept;
+  return hasTurn || stored === undefined || startsAnew(model, stored, next) ? latest : kept;
+}
+
+function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Next): boolean {
+  if (stored.incarnation !== next.incarnation) return true;
+  if (next.desiredState !== 'launched') return false;
+  if (stored.desiredState !== 'launched' || stored.restarts < next.restarts) return true;
+  if (stored.hash === next.hash) return false;
+  const [before, after] = [files.get(stored.hash), files.get(next.hash)];
+  return before !== undefined && after !== undefined && textNeedsRestart(before, after);
+}
+
+/**
+ * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its home in the
+ * transaction that assigns it, and each later change compares that record. A unit that is placed
+ * without `Sticky=yes` loses its home, because it may write newer data elsewhere from then on.
+ */
+function homeChange(
+  { model: { snapshot, specs }, renewing }: PlanState,
+  name: string,
+  wanted: DesiredPlacements,
+): Pick<PlacementChange, 'home' | 'homeRevision'> {
+  const unit = renewing.get(name) ?? specs.get(name);
+  const stored = snapshot.homes.get(name);
+  if (unit === undefined || (stored === undefined && !unit.requirements.isSticky)) return {};
+  const homeRevision = stored?.modRevision ?? 0;
+  const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
+  if (!unit.requirements.isSticky) return holder === undefined ? {} : { homeRevision, home: null };
+  const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
+  // An existing assignment must not override a home that a user has moved or forgotten.
+  const decides =
+    stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
+  const machine = (decides ? holder : undefined) ?? homeOf(snapshot, unit);
+  const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
+  if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
+  const hostname = snapshot.machines.get(machine)?.hostname;
+  return { homeRevision, home: { machine, ...(hostname === undefined ? {} : { hostname }) } };
 }

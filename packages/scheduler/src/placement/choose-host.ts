@@ -5,8 +5,13 @@ import type { Host } from '../hosts/host.ts';
 import { terminatingMatches } from '../constraints/conflicts.ts';
 import { refusalFor } from '../constraints/constraint.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { hostsFor, hostsWith } from '../selection/feasible-hosts.ts';
-import { groupRejectionReason, fittingUnits, canTakeAll } from '../selection/group-filter.ts';
+import {
+  canTakeAll,
+  fittingUnits,
+  groupRejectionReason,
+  hostsFor,
+  hostsWith,
+} from '../selection/group-filter.ts';
 import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, compareScores, scorerFor } from '../selection/score.ts';
 import type { Score, Scorer } from '../selection/score.ts';

@@ -6,8 +6,7 @@ import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { PlanState } from './plan-state.ts';
-import { groupRejectionReason } from '../selection/group-filter.ts';
-import { hostsFor } from '../selection/feasible-hosts.ts';
+import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
 import { plannedMachine } from '../selection/planned-machine.ts';
 import { bestOf, scorerFor } from '../selection/score.ts';
 
@@ -30,8 +29,7 @@ export type HostAvailability =
   | { readonly type: 'occupied'; readonly moves: readonly Move[] };
 
 /** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
-export type PreemptionCheck =
-  HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
+type PreemptionCheck = HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
 
 /** Checks preemption on a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {

@@ -1,18 +1,30 @@
-import { templateOf, takesNoUnits, knowsFeature } from '@muster/core';
-import type { ChangedRecords, ClusterSnapshot, CorruptRecord, Packing } from '@muster/core';
+import { isHolder, knowsFeature, takesNoUnits, templateOf } from '@muster/core';
+import type {
+  ByUnitAndMachine,
+  ChangedRecords,
+  ClusterSnapshot,
+  CorruptRecord,
+  Packing,
+} from '@muster/core';
+import { limitsIn, ownerOf } from '@muster/core/confinement';
+import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { keptReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
 import { isAnyWaiting, presentContent, withStickyOf } from '../model/rolling-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { ChangedLimits } from './changed-limits.ts';
-import { allRecordsOf } from './changed-records.ts';
-import { removeUnit } from '../hosts/host.ts';
+import {
+  addUnit,
+  effectiveMetadata,
+  emptyHost,
+  markTerminated,
+  markTerminating,
+  rebuildHostResources,
+  removeUnit,
+} from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host } from '../hosts/host.ts';
-import { effectiveMetadata, emptyHost, rebuildHostResources } from '../hosts/host.ts';
-import type { OwnHost } from '../hosts/host.ts';
+import type { Host, OwnHost } from '../hosts/host.ts';
 import { HostIndex } from '../model/host-index.ts';
 import type { Model } from '../model/model.ts';
 import { AffinityGraph } from '../constraints/affinity-graph.ts';
@@ -22,10 +34,9 @@ import { hasFailureToHandle } from '../placement/failures.ts';
 import { loadScorer } from '../selection/score.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import { GroupCounts } from '../model/group-counts.ts';
-import { groupCorruptRecords } from '../model/unreadable.ts';
-import { hasOtherContent, updateHostContents } from '../hosts/host-contents.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
 import { hasRestartToHandle } from '../turns/check-restarts.ts';
+import { allocatePreviousContent } from '../hosts/previous-content.ts';
 
 /** Builds the model of a snapshot from scratch, and updates the cache of parsed unit files. */
 export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Model {
@@ -386,4 +397,93 @@ function isKnownOn(
 function toggle<T>(set: Set<T>, item: T, isIn: boolean): void {
   if (isIn) set.add(item);
   else set.delete(item);
+}
+
+/** Marks all records of a snapshot as changed, for a model that has none of them yet. */
+export function allRecordsOf(snapshot: ClusterSnapshot): ChangedRecords {
+  const { units, placements, machines, settings, maintenance, assignments, states } = snapshot;
+  return {
+    isAll: true,
+    addresses: new Set(snapshot.addresses.keys()),
+    changes: new Set(),
+    credentials: new Set(snapshot.credentials.keys()),
+    units: new Set([...units.keys(), ...placements.keys()]),
+    machines: new Set([...machines.keys(), ...settings.keys(), ...maintenance.keys()]),
+    files: new Set(),
+    assignments: machinesByUnit(assignments),
+    states: machinesByUnit(states),
+  };
+}
+
+function machinesByUnit<T>(records: ByUnitAndMachine<T>): Map<string, ReadonlySet<string>> {
+  return new Map([...records].map(([unit, byMachine]) => [unit, new Set(byMachine.keys())]));
+}
+
+/** Finds the units that may have to leave their machines because limits have changed. */
+class ChangedLimits {
+  #known: LimitsByProject = new Map();
+
+  /** Returns the units of the projects whose limits differ from those of the last call. */
+  unitsIn(snapshot: ClusterSnapshot): string[] {
+    const all = limitsIn(snapshot);
+    const changed = [...all.keys(), ...this.#known.keys()].filter(
+      (project) => all.get(project) !== this.#known.get(project),
+    );
+    if (changed.length === 0) return [];
+    this.#known = new Map(all);
+    return [...snapshot.units.keys()].filter((name) => ownerOf(name, changed) !== null);
+  }
+}
+
+/** The units and machines whose records in etcd cannot be parsed. */
+interface UnreadableRecords {
+  /** Maps each unit to the key of its corrupt record and the parse error. */
+  readonly units: ReadonlyMap<string, string>;
+  readonly machines: ReadonlySet<string>;
+}
+
+function groupCorruptRecords(corrupt: readonly CorruptRecord[]): UnreadableRecords {
+  const units = new Map<string, string>();
+  const machines = new Set<string>();
+  for (const { key, problem } of corrupt) {
+    const unit = /\/(?:unit|placement|home|runs|assignment\/[^/]+)\/([^/]+)$/.exec(key)?.[1];
+    if (unit !== undefined) units.set(unit, `${key}: ${problem}`);
+    const machine = /\/machine\/([^/]+)$/.exec(key)?.[1];
+    if (machine !== undefined) machines.add(machine);
+  }
+  return { units, machines };
+}
+
+/**
+ * Updates a host from the snapshot for one unit: whether the unit is placed there, whether it is
+ * still terminating there, and which resources it uses.
+ * @param unit - undefined if the unit does not exist or its file cannot be read
+ */
+function updateHostContents(
+  host: Host,
+  snapshot: ClusterSnapshot,
+  { name, unit }: { readonly name: string; readonly unit: UnitSpec | undefined },
+): void {
+  const assignment = snapshot.assignments.get(name)?.get(host.id);
+  const isKnown = assignment !== undefined || snapshot.states.get(name)?.has(host.id) === true;
+  const holds = assignment !== undefined && isHolder(assignment) && unit !== undefined;
+  if (holds) addUnit(host, unit);
+  else removeUnit(host, name);
+  if (isKnown && !holds) markTerminating(host, name, unit ?? null);
+  else markTerminated(host, name);
+  allocatePreviousContent(host.hostResources, snapshot, { unit: name, machine: host.id });
+  host.index.resourcesChanged(host);
+}
+
+/** Whether the machine was assigned, or runs, an outdated version of the unit file. */
+function hasOtherContent(
+  { units, assignments, states }: ClusterSnapshot,
+  name: string,
+  machine: string,
+): boolean {
+  const current = units.get(name)?.hash;
+  return [assignments, states].some((records) => {
+    const hash = records.get(name)?.get(machine)?.hash;
+    return hash !== undefined && hash !== current;
+  });
 }

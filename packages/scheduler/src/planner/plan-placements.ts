@@ -3,7 +3,7 @@ import type { Assignment, Refusal, Unit } from '@muster/core';
 import { changeWrites, reviewChanges } from '../changes/plan-changes.ts';
 import { recordChange } from '../placement/changes.ts';
 import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
-import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
+import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import type { Plan, PlanOptions, Relocation } from '../placement/plan.ts';
 import { startTermination, addUnit } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -12,7 +12,6 @@ import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
 import { hasArrived, holderOf, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { refusalsOf } from '../placement/choose-host.ts';
-import { mayWait } from '../placement/new-units.ts';
 import { placeUnit } from '../placement/place.ts';
 import { placementOrder } from '../placement/placement-order.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -266,4 +265,24 @@ function keepOneHolder(
     startTermination(host, name, specs.get(name) ?? null);
   }
   return kept;
+}
+
+/**
+ * Whether placing the unit may be left to a later plan, as if it had been launched later. That is
+ * so if it has never been on a machine, and no other unit's placement depends on it.
+ */
+function mayWait({ model, relocations, activeMoves }: PlanState, name: string): boolean {
+  const { snapshot, specs, affinity, unreadableUnits } = model;
+  const { placements, assignments, states, addresses, homes } = snapshot;
+  const traces = [placements, assignments, states, addresses, homes, relocations, activeMoves];
+  const spec = specs.get(name);
+  return (
+    !traces.some((records) => records.has(name)) &&
+    !unreadableUnits.has(name) &&
+    spec?.replaces.length === 0 &&
+    // A rollout would soon skip an unplaced global unit, and destroy the old units.
+    !spec.requirements.isGlobal &&
+    affinity.of(name).length === 0 &&
+    !affinity.followers.has(name)
+  );
 }

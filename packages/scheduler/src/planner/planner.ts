@@ -1,13 +1,11 @@
 import type { ClusterView } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { allRecordsOf } from './changed-records.ts';
+import { allRecordsOf, IncrementalModel } from './incremental-model.ts';
 import { difference, planFromScratch } from './full-plan.ts';
 import type { Difference } from './full-plan.ts';
-import type { PlanOptions } from '../placement/plan.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
-import { IncrementalModel } from './incremental-model.ts';
 import { planPlacements } from './plan-placements.ts';
-import type { Plan } from '../placement/plan.ts';
 import { AddressPlanner } from '../addresses/address-planner.ts';
 import { SteadyUsers } from '../turns/steady-users.ts';
 

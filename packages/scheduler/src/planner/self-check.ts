@@ -4,7 +4,7 @@ import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import type { Planner } from './planner.ts';
 
-export interface PlanCheckOptions {
+interface PlanCheckOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly checkMs?: number;

@@ -12,7 +12,7 @@ import type { Reboot } from './context.ts';
 import { allMoves, unitsStoppedBy } from '../model/stored-moves.ts';
 
 /** The expected result of the drain of a machine. */
-export interface Forecast {
+interface Forecast {
   /** The units that would go to other machines. */
   readonly leaving: ReadonlySet<string>;
   /** Why one of the remaining units would then block the reboot. Null if none would. */

@@ -12,7 +12,6 @@ import { etcdObstacle } from './etcd-rule.ts';
 import { ailment, failedUnits } from './health.ts';
 import { beginObstacle, updateObstacle } from './may-begin.ts';
 import { pauseForReboot } from './pause-jobs.ts';
-import { countFutileReboot, loopProblem } from './reboot-loop.ts';
 import { forecast, unitObstacle } from './staying-units.ts';
 
 /** An OS update that has not rebooted its machine within this time yields to the next machine. */
@@ -236,4 +235,26 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
 
 function withProblem(task: RebootTask, why: string, problem: string): RebootDecision {
   return task.problem === problem ? { why } : { next: { ...task, problem }, why };
+}
+
+const dayMs = 24 * 3_600_000;
+const maxFutileReboots = 3;
+
+const loopProblem = `it was rebooted ${maxFutileReboots} times within a day, without a new version of the system or the kernel`;
+
+/**
+ * Records a finished update reboot that changed neither the OS nor the kernel version. Returns null
+ * for any other reboot.
+ */
+function countFutileReboot(
+  { model, at }: RebootContext,
+  task: RebootTask,
+  { id, system }: Machine,
+): { readonly futileReboots: readonly number[]; readonly isLooping: boolean } | null {
+  if (task.isUpdate !== true || task.state === 'checking') return null;
+  if (system?.version !== task.version || system?.kernel !== task.kernel) return null;
+  const before = model.snapshot.maintenance.get(id)?.futileReboots ?? [];
+  const recent = before.filter((each) => at - each < dayMs);
+  const futileReboots = [...recent, at].slice(-maxFutileReboots);
+  return { futileReboots, isLooping: futileReboots.length === maxFutileReboots };
 }

@@ -29,7 +29,7 @@ import { writeOf } from './unit-writes.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 import type { Arrivals } from '../placement/up-timer.ts';
 
-export interface StepOptions {
+interface StepOptions {
   /** The current time, in boot-clock ms. */
   readonly now: number;
   /** The current time, in ms since the epoch. */

@@ -5,7 +5,7 @@ import { certificateFinder, hostUses } from '@muster/core/routes';
 import type { CertificateCredential, HostUse, RouteHost, RoutePath } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
-export interface HostPlan {
+interface HostPlan {
   /** The records that change, each with the mod revision that it replaces. */
   readonly writes: readonly RouteHost[];
   /** The stored records that nothing uses. */

@@ -37,7 +37,7 @@ export interface Score {
   readonly load: number;
 }
 
-export interface Scored {
+interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];

@@ -16,7 +16,7 @@ import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 
-export interface CredentialTurns {
+interface CredentialTurns {
   /** The copies that get the latest credential values now. */
   readonly turns: ReadonlySet<CopyKey>;
   /** Units that may not be down, and so get the new values by moving to another machine. */

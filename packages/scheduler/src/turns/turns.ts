@@ -1,4 +1,5 @@
-import { templateOf } from '@muster/core';
+import { isDropped, templateOf, wantedRevision } from '@muster/core';
+import type { Unit } from '@muster/core';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -19,7 +20,6 @@ import { routedCopyRefusal } from '../moves/entry-machines.ts';
 import { decideCopies } from './global-turns.ts';
 import { successorObstacle } from './only-instance.ts';
 import type { SteadyUsers } from './steady-users.ts';
-import { isUnplaceable, spareInstances } from './unplaceable.ts';
 import { unwellTurn } from './unwell-turns.ts';
 import {
   awayObstacle,
@@ -33,6 +33,7 @@ import { decideCredentialTurns } from './credential-turns.ts';
 import { checkStatusOn, hasFailedOn, servesWhileFailing } from '../hosts/unit-status.ts';
 import { copyKey, copyOf } from '../hosts/copy-key.ts';
 import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
+import { rejectionReason } from '../constraints/filter.ts';
 
 /** The instances of one template that were changed by one request. */
 interface Group {
@@ -333,4 +334,39 @@ function movingObstacle(name: string): Obstacle {
 function unprovenObstacle(units: ReadonlySet<string>, more = ''): Obstacle {
   const [first = ''] = units;
   return { type: 'down', units, reason: `${first} has to be up first${more}` };
+}
+
+/** Whether the unit is on no present machine and none can take it. Never true with `MachineOf=`. */
+function isUnplaceable(model: Model, name: string): boolean {
+  const unit = model.specs.get(name);
+  if (unit === undefined || unit.requirements.machineOf.length > 0) return false;
+  if (holdersOf(model, name).some(({ machine }) => model.hosts.has(machine))) return false;
+  return model.schedulable.every(
+    (host) => host.terminating.size === 0 && rejectionReason({ model }, unit, host) !== null,
+  );
+}
+
+/**
+ * Returns unplaceable instances that do not count as down: one for each instance that a rollout
+ * destroys at its end. Otherwise scaling down and the rolling change would wait for each other.
+ */
+function spareInstances(model: Model, template: string): string[] {
+  const { snapshot, instances } = model;
+  const launched = [...(instances.get(template) ?? [])]
+    .sort()
+    .flatMap((name) => snapshot.units.get(name) ?? [])
+    .filter(({ desiredState }) => desiredState === 'launched');
+  const removalOf = (unit: Unit): string => {
+    const project = snapshot.projects.get(unit.project?.name ?? '');
+    const revision = project === undefined ? null : wantedRevision(snapshot, project);
+    const removal = revision && isDropped(revision, unit) ? revision.dropped.get(unit.name) : null;
+    return removal ?? 'never';
+  };
+  const surplus = launched.filter((unit) => removalOf(unit) === 'last');
+  if (surplus.length === 0) return [];
+  const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
+  // If no instance remains to be updated, as in a rename, there is no such deadlock.
+  const stranded = new Set(unplaceable);
+  if (launched.every((unit) => stranded.has(unit) || removalOf(unit) !== 'never')) return [];
+  return unplaceable.slice(0, surplus.length).map(({ name }) => name);
 }

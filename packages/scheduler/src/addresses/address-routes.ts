@@ -1,0 +1,117 @@
+import type { ClusterSnapshot } from '@muster/core';
+import { isRolledOut, storedFacts, wantedRevision } from '@muster/core';
+import { isHeld } from '@muster/core/recovery';
+import { autoPort, hostUsesOf, routeKey } from '@muster/core/routes';
+import type { Route } from '@muster/core/routes';
+import type { AddressContent } from '../model/copy-address.ts';
+
+/** Removes the routes whose host the unit does not own, and keeps those of copies that are down. */
+export function withGrantedRoutes(
+  snapshot: ClusterSnapshot,
+  name: string,
+  addresses: AddressContent[],
+): AddressContent[] {
+  const before = storedRoutes(snapshot, name);
+  if (before.length === 0 && addresses.every(({ routes }) => routes === undefined))
+    return addresses;
+  const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
+  const named = new Set(hostUsesOf(snapshot, name).map(routeKey));
+  // Keep stored routes as placeholders: a new file without them may fail and be rolled back.
+  const awaited = new Map(before.map((route) => [routeKey(route), { ...route, port: autoPort }]));
+  // Keep hosts that the unit already has: in an adoption, unit and host change owner separately.
+  const isGranted = ({ host }: Route): boolean =>
+    before.some((route) => route.host === host) || mayGetHost(snapshot, name, host);
+  return addresses.map(({ routes: own = [], isFailing, ...address }) => {
+    const routes = own.filter(isGranted);
+    if (!address.isUp && isFailing !== true) {
+      if (!isLaunched) return address;
+      const keys = new Set(routes.map(routeKey));
+      for (const [key, route] of awaited) if (named.has(key) && !keys.has(key)) routes.push(route);
+    }
+    return routes.length === 0 ? address : { ...address, routes, ...(isFailing && { isFailing }) };
+  });
+}
+
+/** Whether the routes in a unit's addresses may change although none of its own records does. */
+export function hasOpenRoutes(snapshot: ClusterSnapshot, name: string): boolean {
+  const stored = storedRoutes(snapshot, name);
+  const uses = hostUsesOf(snapshot, name);
+  const named = new Set(uses.map(routeKey));
+  return (
+    stored.some((route) => route.port === autoPort || !named.has(routeKey(route))) ||
+    uses.some(
+      ({ host, project }) =>
+        project === undefined || snapshot.routes.get(host)?.project !== project,
+    )
+  );
+}
+
+export function storedRoutes({ addresses }: ClusterSnapshot, name: string): Route[] {
+  return [...(addresses.get(name)?.values() ?? [])].flatMap(({ routes = [] }) => routes);
+}
+
+function mayGetHost(snapshot: ClusterSnapshot, name: string, host: string): boolean {
+  const [unit, record] = [snapshot.units.get(name), snapshot.routes.get(host)];
+  if (record === undefined) return false;
+  if (unit !== undefined) return record.project === (unit.project?.name ?? null);
+  // A kept unit that is not in the backup has no known owner. It gets a host that is in use only at
+  // the end of the hold, when an operator has reviewed it.
+  return isHeld(snapshot.restore) || (record.project === null && record.paths.length === 0);
+}
+
+/** Returns the keys of routes that a rollout launches, but that none of its units publishes yet. */
+export function awaitedRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
+  const [named, listed] = [new Set<string>(), new Set<string>()];
+  for (const project of snapshot.projects.values()) {
+    if (isRolledOut(project)) continue;
+    for (const [name, { hash, desiredState }] of wantedRevision(snapshot, project)?.units ?? []) {
+      if (desiredState !== 'launched') continue;
+      for (const route of storedFacts(snapshot, name, hash).routing.routes ?? [])
+        named.add(routeKey(route));
+      // Skip destroyed units, whose addresses only hold the route until the new unit has it.
+      if (!snapshot.units.has(name)) continue;
+      for (const route of storedRoutes(snapshot, name)) listed.add(routeKey(route));
+    }
+  }
+  return new Set([...named].filter((key) => !listed.has(key)));
+}
+
+/** Lets a unit keep a route that a rollout moves to another unit, until that unit is up. */
+export function withHandedRoutes(
+  snapshot: ClusterSnapshot,
+  address: AddressContent,
+): AddressContent {
+  const { unit, machine, routes = [] } = address;
+  const stored = snapshot.addresses.get(unit);
+  const seen = new Set(routes.map(routeKey));
+  // A copy that replaces another one inherits its routes.
+  const kept = [stored?.get(machine), ...(stored?.values() ?? [])]
+    .flatMap((each) => each?.routes ?? [])
+    .filter((route) => seen.size < seen.add(routeKey(route)).size)
+    .filter((route) => awaitsOtherUnit(snapshot, unit, route))
+    .map((route) => ({ ...route, port: portFor(route, address) }));
+  return kept.length === 0 ? address : { ...address, routes: [...routes, ...kept] };
+}
+
+/** Finds the route's port in the new address. Falls back to `autoPort`, which gets no requests. */
+function portFor({ port }: Route, { routes = [], ports }: AddressContent): number {
+  const open = new Set([...routes, ...ports].map((each) => each.port));
+  if (open.has(port)) return port;
+  return (open.size === 1 ? [...open][0] : undefined) ?? autoPort;
+}
+
+function awaitsOtherUnit(snapshot: ClusterSnapshot, name: string, route: Route): boolean {
+  const project = snapshot.projects.get(snapshot.units.get(name)?.project?.name ?? '');
+  if (project === undefined || isRolledOut(project)) return false;
+  const hasRoute = (routes: readonly Route[] = []): boolean =>
+    routes.some((each) => routeKey(each) === routeKey(route));
+  const takers = [...(wantedRevision(snapshot, project)?.units ?? [])]
+    .filter(([, { desiredState }]) => desiredState === 'launched')
+    .filter(([unit, { hash }]) => hasRoute(storedFacts(snapshot, unit, hash).routing.routes))
+    .map(([unit]) => unit);
+  const isUp = (unit: string): boolean =>
+    [...(snapshot.addresses.get(unit)?.values() ?? [])].some(
+      (at) => at.isUp && hasRoute(at.routes),
+    );
+  return takers.length > 0 && !takers.includes(name) && !takers.some(isUp);
+}
