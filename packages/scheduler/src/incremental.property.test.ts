@@ -1,7 +1,7 @@
 import { defaultAvailability, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import fc from 'fast-check';
-import { conflictOn } from './constraints/conflicts.ts';
+import { findUnitConflict } from './constraints/conflicts.ts';
 import { machineMismatch } from './constraints/machine.ts';
 import type { Host } from './hosts/host.ts';
 import type { Model } from './model/model.ts';
@@ -375,7 +375,8 @@ function misplaced(cluster: PlannedCluster, { changes, unplaced }: Plan, was: Pl
       const missing = model.affinity
         .of(name)
         .find((peer) => !host.placed.has(peer) && !isEnding(peer));
-      const why = machineMismatch(spec, host) ?? conflictOn(spec, host)?.reason ?? missing ?? null;
+      const why =
+        machineMismatch(spec, host) ?? findUnitConflict(spec, host)?.reason ?? missing ?? null;
       if (why !== null) wrong.push(`${name} to ${id}: ${why}`);
     }
   }

@@ -1,9 +1,9 @@
 import type { AddressChange, ChangedRecords } from '@muster/core';
 import { hostUsesOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import type { Absences, Plan } from '../placement/plan.ts';
-import { awaitedRoutes, hasOpenRoutes, storedRoutes } from './address-routes.ts';
-import { addressChange } from './listed-copies.ts';
+import type { AbsenceTimes, Plan } from '../placement/plan.ts';
+import { hasUnsettledRoutes, storedRoutes, unpublishedRolloutRoutes } from './address-routes.ts';
+import { planAddressChange } from './listed-copies.ts';
 
 /**
  * Finds outdated address records, checking only units whose records have changed. A unit stays
@@ -12,7 +12,7 @@ import { addressChange } from './listed-copies.ts';
 export class AddressPlanner {
   #units = new Set<string>();
   readonly #machines = new Set<string>();
-  #failed: Absences = new Map();
+  #failed: AbsenceTimes = new Map();
   readonly #routed = new Set<string>();
 
   /** The units that have a `Route=`, and some that had one before. */
@@ -42,7 +42,7 @@ export class AddressPlanner {
   }
 
   /** Returns the address writes. `plan` has to come from this model and these failures. */
-  plan(model: Model, plan: Plan, failed: Absences): AddressChange[] {
+  plan(model: Model, plan: Plan, failed: AbsenceTimes): AddressChange[] {
     const { snapshot, unreadableUnits } = model;
     const names = this.#takeUnits(model, failed);
     if (names.size === 0) return [];
@@ -53,20 +53,24 @@ export class AddressPlanner {
     const isOnItsWay = (unit: string): boolean =>
       moving.has(unit) || (snapshot.states.get(unit)?.size ?? 0) > 0;
     let awaited: ReadonlySet<string> | undefined;
-    const isAwaited = (route: string): boolean => (awaited ??= awaitedRoutes(snapshot)).has(route);
+    const isAwaited = (route: string): boolean =>
+      (awaited ??= unpublishedRolloutRoutes(snapshot)).has(route);
     return [...names].flatMap((name) => {
       const isUnreadable = unreadableUnits.has(name) && !model.kept.has(name);
       const change = isUnreadable
         ? null
-        : addressChange(model, name, { failed, isOnItsWay, isAwaited });
+        : planAddressChange(model, name, { failed, isOnItsWay, isAwaited });
       const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
-      const isOpen = this.#routed.has(name) && hasOpenRoutes(snapshot, name);
+      const isOpen = this.#routed.has(name) && hasUnsettledRoutes(snapshot, name);
       if (change !== null || isUnreadable || isBetween || isOpen) this.#units.add(name);
       return change ?? [];
     });
   }
 
-  #takeUnits({ assigned, specs, pending, snapshot }: Model, failed: Absences): ReadonlySet<string> {
+  #takeUnits(
+    { assigned, specs, pending, snapshot }: Model,
+    failed: AbsenceTimes,
+  ): ReadonlySet<string> {
     const names = this.#units;
     for (const machine of failed.keys())
       if (!this.#failed.has(machine)) this.#machines.add(machine);

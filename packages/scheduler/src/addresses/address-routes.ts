@@ -6,7 +6,7 @@ import type { Route } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
 /** Removes the routes whose host the unit does not own, and keeps those of copies that are down. */
-export function withGrantedRoutes(
+export function withPermittedRoutes(
   snapshot: ClusterSnapshot,
   name: string,
   addresses: AddressContent[],
@@ -33,7 +33,7 @@ export function withGrantedRoutes(
 }
 
 /** Whether the routes in a unit's addresses may change although none of its own records does. */
-export function hasOpenRoutes(snapshot: ClusterSnapshot, name: string): boolean {
+export function hasUnsettledRoutes(snapshot: ClusterSnapshot, name: string): boolean {
   const stored = storedRoutes(snapshot, name);
   const uses = hostUsesOf(snapshot, name);
   const named = new Set(uses.map(routeKey));
@@ -60,7 +60,7 @@ function mayGetHost(snapshot: ClusterSnapshot, name: string, host: string): bool
 }
 
 /** Returns the keys of routes that a rollout launches, but that none of its units publishes yet. */
-export function awaitedRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
+export function unpublishedRolloutRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
   const [named, listed] = [new Set<string>(), new Set<string>()];
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;
@@ -77,7 +77,7 @@ export function awaitedRoutes(snapshot: ClusterSnapshot): ReadonlySet<string> {
 }
 
 /** Lets a unit keep a route that a rollout moves to another unit, until that unit is up. */
-export function withHandedRoutes(
+export function withRoutesInHandover(
   snapshot: ClusterSnapshot,
   address: AddressContent,
 ): AddressContent {

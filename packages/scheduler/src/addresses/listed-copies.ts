@@ -4,13 +4,13 @@ import { isHeld, keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy } from '@muster/core/recovery';
 import { autoPort, routeKey } from '@muster/core/routes';
 import { isWanted } from '../hosts/unit-status.ts';
-import { addressOf, reachOf } from '../model/copy-address.ts';
+import { addressOf, reachabilityOf } from '../model/copy-address.ts';
 import type { AddressContent } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
-import { withGrantedRoutes, withHandedRoutes } from './address-routes.ts';
-import { readResourceUser } from '../hosts/previous-content.ts';
+import { withPermittedRoutes, withRoutesInHandover } from './address-routes.ts';
+import { readResourceConsumer } from '../hosts/previous-content.ts';
 
-interface Circumstances {
+interface AddressContext {
   /** Absent machines that count as failed. Others may only have lost their lease in an outage. */
   readonly failed: Pick<ReadonlySet<string>, 'has'>;
   /** Whether a unit without a machine is about to get one. */
@@ -20,21 +20,21 @@ interface Circumstances {
 }
 
 /** Returns the writes that bring a unit's addresses up to date, or null if none are needed. */
-export function addressChange(
+export function planAddressChange(
   model: Model,
   unit: string,
-  circumstances: Circumstances,
+  circumstances: AddressContext,
 ): AddressChange | null {
   const stored = model.snapshot.addresses.get(unit);
   const usual = listedCopies(model, unit, circumstances);
   const all = model.kept.has(unit) ? withKept(model, unit, usual) : usual;
   const isDestroyed = all.length === 0 && !model.snapshot.units.has(unit);
   const listed = isDestroyed
-    ? untilSuccessor([...(stored?.values() ?? [])], circumstances)
-    : withGrantedRoutes(
+    ? routesKeptForRename([...(stored?.values() ?? [])], circumstances)
+    : withPermittedRoutes(
         model.snapshot,
         unit,
-        all.map((each) => withHandedRoutes(model.snapshot, each)),
+        all.map((each) => withRoutesInHandover(model.snapshot, each)),
       );
   const machines = new Set(listed.map(({ machine }) => machine));
   const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
@@ -49,7 +49,7 @@ export function addressChange(
 function listedCopies(
   model: Model,
   name: string,
-  { failed, isOnItsWay }: Circumstances,
+  { failed, isOnItsWay }: AddressContext,
 ): AddressContent[] {
   const { units, assignments, addresses, machines } = model.snapshot;
   const unit = units.get(name);
@@ -86,9 +86,9 @@ function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): A
 }
 
 /** Keeps a destroyed unit's routes until the renamed unit has them. Proxies queue requests then. */
-function untilSuccessor(
+function routesKeptForRename(
   stored: readonly Address[],
-  { isAwaited }: Circumstances,
+  { isAwaited }: AddressContext,
 ): AddressContent[] {
   return stored.flatMap((address) => {
     const routes = (address.routes ?? [])
@@ -125,13 +125,13 @@ function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressContent[
   return keptCopiesOf(snapshot, name).flatMap((copy) => {
     const machine = snapshot.machines.get(copy.machine);
     const text = snapshot.files.get(copy.hash) ?? copy.kept.excerpt;
-    const user = readResourceUser(name, text);
+    const user = readResourceConsumer(name, text);
     const { routes } = factsOf(name, text).routing;
     const ports = reachablePorts(name, user?.requirements.resources ?? null);
     if (ports.length === 0 && routes === undefined) return [];
     if (machine?.address == null || !mayHaveName(snapshot, copy)) return [];
     const { address: ip, hostname, isShuttingDown } = machine;
-    const reach = reachOf({ ports, routes }, copy, isShuttingDown === true);
+    const reach = reachabilityOf({ ports, routes }, copy, isShuttingDown === true);
     return { unit: name, machine: copy.machine, ip, hostname, ...reach };
   });
 }

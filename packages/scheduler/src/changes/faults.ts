@@ -6,20 +6,20 @@ import {
   storedFacts,
 } from '@muster/core';
 import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
-import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /** Describes how a copy has failed a rolling change. */
-export type Fault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
+export type ChangeFault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
 
 export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
   return storedFacts(snapshot, unit, hash).requirements;
 }
 
 /** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
-export function faultOf(model: Model, copy: Assignment): Fault | null {
+export function rollingChangeFaultOf(model: Model, copy: Assignment): ChangeFault | null {
   const { unit, machine } = copy;
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   if (state === null) return null;
   const crash = crashFaultOf(model, copy);
   if (!hasFailedOn(model, unit, machine)) return crash;
@@ -33,8 +33,8 @@ export function faultOf(model: Model, copy: Assignment): Fault | null {
  * Returns the fault for a crash, even if systemd has restarted the copy since. Without a health
  * check, early crashes are tolerated until the unit flaps: many programs retry in that way.
  */
-export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
-  const crash = unforgivenCrash(model, copy);
+export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null {
+  const crash = crashDuringChange(model, copy);
   if (crash === null) return null;
   const { result, exit = null, ranMs, upMs, invocationId } = crash;
   const { check, availability } = requirementsOf(model, copy);
@@ -51,8 +51,8 @@ export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
 }
 
 /** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
-export function unforgivenCrash(model: Model, copy: Assignment): Crash | null {
-  const crash = answeringState(model, copy.unit, copy.machine)?.crash;
+export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
+  const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
   const change = changeOf(model.snapshot, copy.unit);
   if (crash === undefined || crash.result === 'success' || change === null) return null;
   if (copy.modRevision < change.createRevision) return null;

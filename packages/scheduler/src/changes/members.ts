@@ -4,29 +4,29 @@ import type { Model } from '../model/model.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** One copy in a rolling change, with the record of its unit. */
-export interface Member {
+export interface ChangeMember {
   readonly unit: Unit;
   readonly copy: Assignment;
 }
 
 /** The units and copies that belong to one `change/` record. */
-export interface Members {
+export interface ChangeMembers {
   /** The units that have had a rolling change, sorted by name. */
   readonly units: readonly Unit[];
   /** The launched copies that wait for their turn. */
-  readonly waiting: readonly Member[];
+  readonly waiting: readonly ChangeMember[];
   /** The launched copies that have had their turn. */
-  readonly updated: readonly Member[];
+  readonly updated: readonly ChangeMember[];
 }
 
 /** Collects the members of the rolling change of the template or unit with this name. */
-export function membersOf({ snapshot, instances }: Model, name: string): Members {
+export function changeMembersOf({ snapshot, instances }: Model, name: string): ChangeMembers {
   const names = parseUnitName(name).isTemplate ? [...(instances.get(name) ?? [])].sort() : [name];
   const units = names
     .flatMap((each) => snapshot.units.get(each) ?? [])
     .filter(({ rolling }) => rolling !== undefined);
-  const waiting: Member[] = [];
-  const updated: Member[] = [];
+  const waiting: ChangeMember[] = [];
+  const updated: ChangeMember[] = [];
   for (const unit of units.filter(({ desiredState }) => desiredState === 'launched')) {
     const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].filter(isHolder);
     for (const copy of copies.sort((a, b) => (a.machine < b.machine ? -1 : 1)))
@@ -36,7 +36,7 @@ export function membersOf({ snapshot, instances }: Model, name: string): Members
 }
 
 /** Whether the assignment matches the unit's record, so that the copy's state is meaningful. */
-export function isCurrent({ unit, copy }: Member): boolean {
+export function isAssignmentCurrent({ unit, copy }: ChangeMember): boolean {
   return (
     copy.hash === unit.hash &&
     copy.desiredState === 'launched' &&
@@ -45,6 +45,6 @@ export function isCurrent({ unit, copy }: Member): boolean {
   );
 }
 
-export function hasAgent({ hosts }: Pick<Model, 'hosts'>, machine: string): boolean {
+export function hasRunningAgent({ hosts }: Pick<Model, 'hosts'>, machine: string): boolean {
   return isSchedulable(hosts.get(machine));
 }

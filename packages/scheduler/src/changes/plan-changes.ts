@@ -1,34 +1,34 @@
 import { changeOf, failureAmong, isHolder, templateOf, waitsForTurn } from '@muster/core';
 import type { Change, ChangeContent, ChangeWrite } from '@muster/core';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
-import { hasArrived } from '../hosts/unit-status.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
+import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { hasAgent, membersOf } from './members.ts';
-import type { Member } from './members.ts';
-import { withinLimits } from './record-size.ts';
-import { reviewChange } from './review.ts';
-import type { Review } from './review.ts';
-import { companionsOf, withRollback } from './rollbacks.ts';
+import { changeMembersOf, hasRunningAgent } from './members.ts';
+import type { ChangeMember } from './members.ts';
+import { truncateChangeRecord } from './record-size.ts';
+import { evaluateRollingChange } from './evaluate-change.ts';
+import type { RollingChangeStatus } from './evaluate-change.ts';
+import { copiesRestartedWith, markForRollback } from './rollbacks.ts';
 
 /** The evaluations of rolling changes, by the name of the template or unit. */
-type Reviews = ReadonlyMap<string, Review>;
+type StatusByName = ReadonlyMap<string, RollingChangeStatus>;
 
 /**
  * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves
  * and turns are decided, and `changeWrites` after them.
  */
-export function reviewChanges(plan: PlanState): Reviews {
+export function evaluateRollingChanges(plan: PlanState): StatusByName {
   const { pending, snapshot } = plan.model;
-  const reviews = new Map<string, Review>();
+  const reviews = new Map<string, RollingChangeStatus>();
   const waiting = [...pending.keys()].map((unit) => templateOf(unit) ?? unit);
   for (const name of [...new Set([...snapshot.changes.keys(), ...waiting])].sort()) {
     // A record that cannot be parsed is left alone, and the change goes on without one.
     if (snapshot.corrupt.some(({ key }) => key.endsWith(`/change/${name}`))) continue;
     const stored = snapshot.changes.get(name) ?? null;
     if (stored === null && !canBegin(plan.model, name)) continue;
-    const review = reviewChange(plan, name, stored);
+    const review = evaluateRollingChange(plan, name, stored);
     reviews.set(name, review);
     if (review.awaitsCanary) plan.canaries.add(name);
   }
@@ -39,11 +39,11 @@ export function reviewChanges(plan: PlanState): Reviews {
 }
 
 function canBegin(model: Model, name: string): boolean {
-  const { units, waiting } = membersOf(model, name);
+  const { units, waiting } = changeMembersOf(model, name);
   const isUnplaced = (unit: string): boolean =>
     model.pending.has(unit) && !model.snapshot.assignments.has(unit);
   return (
-    waiting.some(({ copy }) => hasAgent(model, copy.machine)) ||
+    waiting.some(({ copy }) => hasRunningAgent(model, copy.machine)) ||
     units.some((unit) => isUnplaced(unit.name))
   );
 }
@@ -66,22 +66,26 @@ function lostMembers({ model: { assigned, snapshot }, options }: PlanState): Set
  * machine would otherwise boot with the old file, and keep it while a later change is stuck.
  */
 function updateLostCopies({ model, options, turns }: PlanState, name: string): void {
-  const { waiting, updated } = membersOf(model, name);
-  const proven = new Set(
+  const { waiting, updated } = changeMembersOf(model, name);
+  const available = new Set(
     updated
-      .filter(({ copy }) => hasArrived(model, copy.unit, copy.machine))
+      .filter(({ copy }) => hasReachedDesiredState(model, copy.unit, copy.machine))
       .map(({ unit }) => unit.rolling?.id),
   );
   for (const { unit, copy } of waiting) {
     const { isGlobal, isSticky, machineId } = model.specs.get(unit.name)?.requirements ?? {};
     const stays = isGlobal === true || isSticky === true || typeof machineId === 'string';
-    if (stays && options.absentSince.has(copy.machine) && proven.has(unit.rolling?.id))
+    if (stays && options.absentSince.has(copy.machine) && available.has(unit.rolling?.id))
       turns.add(copyKey(unit.name, copy.machine));
   }
 }
 
-function rollBackCompanions(model: Model, reviews: Map<string, Review>, failed: Member): void {
-  for (const member of companionsOf(model, failed)) {
+function rollBackCompanions(
+  model: Model,
+  reviews: Map<string, RollingChangeStatus>,
+  failed: ChangeMember,
+): void {
+  for (const member of copiesRestartedWith(model, failed)) {
     const { name, hash, rolling } = member.unit;
     const key = templateOf(name) ?? name;
     const review = reviews.get(key);
@@ -98,19 +102,19 @@ function rollBackCompanions(model: Model, reviews: Map<string, Review>, failed: 
       rolledBack: [],
     };
     const all = failureAmong(failures, member.unit) === null ? [...failures, own] : failures;
-    const record = { ...review.record, failures: withRollback(all, member) };
+    const record = { ...review.record, failures: markForRollback(all, member) };
     reviews.set(key, { ...review, record, isComplete: false });
   }
 }
 
 /** Returns the `change/` records that have to be written before the plan's assignments. */
-export function changeWrites(
+export function planChangeRecordWrites(
   { model, turns }: PlanState,
-  reviews: Reviews,
+  reviews: StatusByName,
 ): Pick<Plan, 'changeWrites' | 'findsFailure'> {
   const { snapshot } = model;
   const trials = new Map<string, string[]>();
-  for (const { unit, machine } of reviews.size === 0 ? [] : [...turns].map(copyOf)) {
+  for (const { unit, machine } of reviews.size === 0 ? [] : [...turns].map(parseCopyKey)) {
     if (machine === '' || model.specs.get(unit)?.requirements.isGlobal !== true) continue;
     trials.set(unit, [...(trials.get(unit) ?? []), machine]);
   }
@@ -119,7 +123,9 @@ export function changeWrites(
   for (const [name, review] of reviews) {
     const stored = changeOf(snapshot, name);
     const tried = [...new Set([...review.record.trials, ...(trials.get(name) ?? [])])].sort();
-    const record = review.isComplete ? null : withinLimits({ ...review.record, trials: tried });
+    const record = review.isComplete
+      ? null
+      : truncateChangeRecord({ ...review.record, trials: tried });
     if (isSame(stored, record)) continue;
     writes.push({ name, record, expect: stored?.modRevision ?? 0 });
     findsFailure ||= (record?.failures ?? []).some(

@@ -1,5 +1,5 @@
 import type { ChangeContent } from '@muster/core';
-import { withinLimits } from './record-size.ts';
+import { truncateChangeRecord } from './record-size.ts';
 
 /** Each instance has a file of its own, and all are rolled back. */
 function recordOf(count: number, stem: string): ChangeContent {
@@ -18,12 +18,12 @@ function recordOf(count: number, stem: string): ChangeContent {
 
 test('the record of 5,000 instances is whole', () => {
   const record = recordOf(5_000, 'web');
-  expect(withinLimits(record)).toEqual(record);
+  expect(truncateChangeRecord(record)).toEqual(record);
 });
 
 test('the record of the largest template fits into etcd, and is not cut again', () => {
-  const record = withinLimits(recordOf(10_000, 'w'.repeat(240)));
+  const record = truncateChangeRecord(recordOf(10_000, 'w'.repeat(240)));
   const good = [...record.good].map(([unit, hash]) => ({ hash, units: [unit] }));
   expect(JSON.stringify({ ...record, good }).length).toBeLessThan(1_400_000);
-  expect(withinLimits(record).good).toBe(record.good);
+  expect(truncateChangeRecord(record).good).toBe(record.good);
 });

@@ -2,16 +2,16 @@ import { failureAmong, goodFileOf, movesUnderWay, unitsThatMayBeDown } from '@mu
 import type { ChangeFailure } from '@muster/core';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { groupOf } from '../moves/departure.ts';
+import { affinityGroupOf } from '../moves/decide-move.ts';
 import { requirementsOf } from './faults.ts';
-import { hasAgent, isCurrent } from './members.ts';
-import type { Member, Members } from './members.ts';
+import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
+import type { ChangeMember, ChangeMembers } from './members.ts';
 
 /** Whether a copy that has failed the change is rolled back now. */
 export function mayRollBack(
   model: Model,
-  member: Member,
-  group: Members & { readonly failures: readonly ChangeFailure[] },
+  member: ChangeMember,
+  group: ChangeMembers & { readonly failures: readonly ChangeFailure[] },
 ): boolean {
   const { unit, copy } = member;
   if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
@@ -31,16 +31,16 @@ export function mayRollBack(
  */
 function mayBeStopped(
   model: Model,
-  { copy }: Member,
+  { copy }: ChangeMember,
   { waiting, updated, failures }: Parameters<typeof mayRollBack>[2],
 ): boolean {
   if (!hasClients(model, copy.unit, copy.machine)) return true;
 
   const others = [...waiting, ...updated]
     .map((each) => each.copy)
-    .filter((other) => other !== copy && hasAgent(model, other.machine));
+    .filter((other) => other !== copy && hasRunningAgent(model, other.machine));
   const down = others.filter(
-    (each) => isRolledBack(failures, each) || !hasClients(model, each.unit, each.machine),
+    (each) => isMarkedForRollback(failures, each) || !hasClients(model, each.unit, each.machine),
   );
   const { maxUnavailable } = requirementsOf(model, copy).availability;
   const most = Math.min(unitsThatMayBeDown(maxUnavailable, others.length + 1), others.length);
@@ -48,7 +48,10 @@ function mayBeStopped(
 }
 
 /** Whether one of the failures lists this copy for a rollback from its current file. */
-export function isRolledBack(failures: readonly ChangeFailure[], copy: Member['copy']): boolean {
+export function isMarkedForRollback(
+  failures: readonly ChangeFailure[],
+  copy: ChangeMember['copy'],
+): boolean {
   return failures.some(
     ({ hash, rolledBack }) =>
       hash === copy.hash &&
@@ -56,35 +59,35 @@ export function isRolledBack(failures: readonly ChangeFailure[], copy: Member['c
   );
 }
 
-function hasWayBack({ snapshot }: Model, { unit }: Member): boolean {
+function hasWayBack({ snapshot }: Model, { unit }: ChangeMember): boolean {
   return (goodFileOf(snapshot, unit) ?? unit.hash) !== unit.hash;
 }
 
-function isUnhealthy(model: Model, { copy: { unit, machine } }: Member): boolean {
+function isUnhealthy(model: Model, { copy: { unit, machine } }: ChangeMember): boolean {
   return conditionOn(model, unit, machine) === 'unhealthy' && hasFailedOn(model, unit, machine);
 }
 
 /** Returns the copies that were restarted together with this one, and are rolled back with it. */
-export function companionsOf(model: Model, { unit, copy }: Member): Member[] {
+export function copiesRestartedWith(model: Model, { unit, copy }: ChangeMember): ChangeMember[] {
   const { snapshot, hosts } = model;
   const host = hosts.get(copy.machine);
   const spec = host?.placed.get(unit.name);
   if (host === undefined || spec === undefined) return [];
-  return groupOf(model, spec, host).flatMap(({ name }) => {
+  return affinityGroupOf(model, spec, host).flatMap(({ name }) => {
     const other = snapshot.units.get(name);
     const own = snapshot.assignments.get(name)?.get(host.id);
     if (other === undefined || own === undefined || name === unit.name) return [];
     const member = { unit: other, copy: own };
-    const isTied = other.rolling?.id === unit.rolling?.id && isCurrent(member);
+    const isTied = other.rolling?.id === unit.rolling?.id && isAssignmentCurrent(member);
     const mayGoBack = requirementsOf(model, own).replacement.goesBack !== 'never';
     return isTied && mayGoBack && hasWayBack(model, member) ? [member] : [];
   });
 }
 
 /** Returns the failures with this copy added to `rolledBack`. */
-export function withRollback(
+export function markForRollback(
   failures: readonly ChangeFailure[],
-  { unit, copy: { machine } }: Member,
+  { unit, copy: { machine } }: ChangeMember,
 ): readonly ChangeFailure[] {
   const holding = failureAmong(failures, unit);
   return failures.map((failure) => {

@@ -8,7 +8,7 @@ export class GlobIndex<T extends { readonly glob: Glob }> {
   readonly #lengths = new Map<number, number>();
 
   add(item: T): void {
-    const start = startOf(item.glob);
+    const start = literalPrefixOf(item.glob);
     const others = this.#byStart.get(start);
     if (others !== undefined) {
       others.add(item);
@@ -19,7 +19,7 @@ export class GlobIndex<T extends { readonly glob: Glob }> {
   }
 
   delete(item: T): void {
-    const start = startOf(item.glob);
+    const start = literalPrefixOf(item.glob);
     const others = this.#byStart.get(start);
     if (others?.delete(item) !== true || others.size > 0) return;
     this.#byStart.delete(start);
@@ -40,7 +40,7 @@ export class GlobIndex<T extends { readonly glob: Glob }> {
 }
 
 /** Returns the part of a pattern before its first wildcard. */
-export function startOf({ pattern }: Glob): string {
+export function literalPrefixOf({ pattern }: Glob): string {
   const wildcard = pattern.search(/[*?[\\]/);
   return wildcard === -1 ? pattern : pattern.slice(0, wildcard);
 }

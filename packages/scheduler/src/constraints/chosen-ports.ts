@@ -1,13 +1,13 @@
 import { isDown } from '@muster/core';
 import { autoPorts } from '@muster/core/routes';
-import { presentState } from '../hosts/unit-status.ts';
+import { reportedState } from '../hosts/unit-status.ts';
 import type { Constraint } from './constraint.ts';
 
 /**
  * Rejects a machine on which `Ports=auto` gave a running copy one of this unit's fixed ports.
  * Global units and units that are already there are exempt: the agent delays them and says why.
  */
-export const chosenPorts: Constraint = {
+export const autoPortConstraint: Constraint = {
   reject: ({ name, confinedIn, requirements: { resources, isGlobal } }, host, model) => {
     if (resources === null || isGlobal || host.placed.has(name)) return null;
     for (const { protocol, port } of resources.ports) {
@@ -15,7 +15,7 @@ export const chosenPorts: Constraint = {
       // A confined project uses the same port range for fixed and automatic ports.
       if (protocol !== 'tcp' || (!isInRange && confinedIn === undefined)) continue;
       for (const other of host.placed.keys()) {
-        const state = presentState(model, other, host.id);
+        const state = reportedState(model, other, host.id);
         if (state?.port !== port || isDown(state)) continue;
         const reason = `${other} has port ${port} through Ports=auto until it is stopped`;
         return { reason, blockedBy: other };

@@ -1,7 +1,7 @@
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { GlobIndex, startOf } from '../collections/glob-index.ts';
+import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
 
 type Counts = Map<Host, number>;
 
@@ -97,7 +97,7 @@ export class ConflictIndex {
     if (known !== undefined) return known;
     if (this.#uses.size >= this.#maxUses) this.#removeUnused();
     const use: Use = { glob, owners: new Map(), matched: new Map() };
-    for (const name of this.#namesWith(startOf(glob))) {
+    for (const name of this.#namesWith(literalPrefixOf(glob))) {
       if (!glob.matches(name)) continue;
       for (const host of this.#hostsOf(name)) count(use.matched, host, 1);
     }

@@ -2,14 +2,14 @@ import type { Glob, Refusal } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { blockedBy } from './constraint.ts';
+import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /**
  * Describes a conflict with a unit that is placed on the machine. Null if there is none.
  * @param counts - whether to consider another unit
  */
-export function conflictOn(
+export function findUnitConflict(
   unit: UnitSpec,
   host: Host,
   counts: (other: UnitSpec) => boolean = () => true,
@@ -28,7 +28,7 @@ export function conflictOn(
   const other = owner === undefined ? undefined : host.withConflicts.get(owner);
   if (other !== undefined) {
     const pattern = conflictingGlob(unit, other)?.pattern ?? '';
-    return blockedBy(other.name, `is there and has Conflicts=${pattern}`);
+    return refusalBlaming(other.name, `is there and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
     // Only a pattern with wildcards has to be compared with every unit.
@@ -40,7 +40,7 @@ export function conflictOn(
       );
     });
     if (matching !== undefined)
-      return blockedBy(matching, `is there and matches Conflicts=${glob.pattern}`);
+      return refusalBlaming(matching, `is there and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
@@ -67,18 +67,18 @@ function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
   });
   if (owner !== undefined) {
     const pattern = conflictingGlob(host.terminatingWithConflicts.get(owner))?.pattern ?? '';
-    return blockedBy(owner, `runs there still and has Conflicts=${pattern}`);
+    return refusalBlaming(owner, `runs there still and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
-    const name = firstByName(terminatingMatches(host, glob), (each) => each !== unit.name);
+    const name = firstByName(terminatingUnitsMatching(host, glob), (each) => each !== unit.name);
     if (name !== undefined)
-      return blockedBy(name, `runs there still and matches Conflicts=${glob.pattern}`);
+      return refusalBlaming(name, `runs there still and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
 
 /** Lists the units that match the glob and are terminating on the machine, in no fixed order. */
-export function terminatingMatches(host: Host, glob: Glob): string[] {
+export function terminatingUnitsMatching(host: Host, glob: Glob): string[] {
   const names = glob.literal === null ? host.terminating.keys() : [glob.literal];
   return [...names].filter(
     (name) => host.terminating.has(name) && !host.placed.has(name) && glob.matches(name),
@@ -86,14 +86,15 @@ export function terminatingMatches(host: Host, glob: Glob): string[] {
 }
 
 /** `Conflicts=`: of two units that cannot share a machine, the older one stays. */
-export const conflicts: Constraint = {
+export const conflictsConstraint: Constraint = {
   reject: (unit, host, { index }) => {
     // Fast path: most machines run no unit with `Conflicts=`.
     const isFree = host.withConflicts.size === 0 && host.terminatingWithConflicts.size === 0;
     if (isFree && unit.conflicts.length === 0) return null;
     // Ask the index first, because naming the conflicting unit scans all units of the machine.
     const isAnyThere = index.conflicts.hasAny(unit, host);
-    return (isAnyThere ? conflictOn(unit, host) : null) ?? conflictEndingOn(unit, host);
+    return (isAnyThere ? findUnitConflict(unit, host) : null) ?? conflictEndingOn(unit, host);
   },
-  evict: (unit, host) => conflictOn(unit, host, (other) => isOlder(other, unit))?.reason ?? null,
+  evict: (unit, host) =>
+    findUnitConflict(unit, host, (other) => isOlder(other, unit))?.reason ?? null,
 };

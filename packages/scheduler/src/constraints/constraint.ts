@@ -42,7 +42,7 @@ export function refusalFor(reason: string | null): Refusal | null {
 }
 
 /** Builds a refusal that blames another unit. `what` continues a sentence after that name. */
-export function blockedBy(unit: string, what: string): Refusal {
+export function refusalBlaming(unit: string, what: string): Refusal {
   return { reason: `${unit} ${what}`, blockedBy: unit };
 }
 

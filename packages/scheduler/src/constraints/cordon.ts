@@ -5,7 +5,7 @@ import type { Constraint } from './constraint.ts';
  * A machine that is cordoned, drained or has lost its address takes no new units. A unit that is
  * already assigned there may stay, and may be started again.
  */
-export const cordon: Constraint = {
+export const cordonConstraint: Constraint = {
   reject: ({ name }, { id, maintenance, lostAddress }, { snapshot }) => {
     if (maintenance === null && lostAddress === undefined) return null;
     const { cordon: by, task } = maintenance ?? {};

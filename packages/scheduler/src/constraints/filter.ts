@@ -1,16 +1,16 @@
 import type { Refusal } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { chosenPorts } from './chosen-ports.ts';
-import { conflicts } from './conflicts.ts';
-import { cordon } from './cordon.ts';
+import { autoPortConstraint } from './chosen-ports.ts';
+import { conflictsConstraint } from './conflicts.ts';
+import { cordonConstraint } from './cordon.ts';
 import type { Constraint, ConstraintContext } from './constraint.ts';
-import { limits } from './limits.ts';
-import { machine } from './machine.ts';
-import { machineOf } from './machine-of.ts';
-import { replaces } from './replaces.ts';
-import { resources } from './resources.ts';
-import { sticky } from './sticky.ts';
+import { projectLimitsConstraint } from './limits.ts';
+import { machinePropertiesConstraint } from './machine.ts';
+import { machineOfConstraint } from './machine-of.ts';
+import { replacesConstraint } from './replaces.ts';
+import { resourcesConstraint } from './resources.ts';
+import { stickyConstraint } from './sticky.ts';
 
 /**
  * The order matters, because users see the reason of the first constraint that rejects or evicts.
@@ -18,15 +18,15 @@ import { sticky } from './sticky.ts';
  * later, unless their units bypass the cache, as those of the first two do.
  */
 const constraints: readonly Constraint[] = [
-  sticky,
-  machineOf,
-  machine,
-  resources,
-  limits,
-  cordon,
-  conflicts,
-  replaces,
-  chosenPorts,
+  stickyConstraint,
+  machineOfConstraint,
+  machinePropertiesConstraint,
+  resourcesConstraint,
+  projectLimitsConstraint,
+  cordonConstraint,
+  conflictsConstraint,
+  replacesConstraint,
+  autoPortConstraint,
 ];
 
 const none: ReadonlySet<string> = new Set();

@@ -7,13 +7,13 @@ import { refusalFor } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /** A unit of a project with limits runs only in its sandbox, and on the project's machines. */
-export const limits: Constraint = {
+export const projectLimitsConstraint: Constraint = {
   reject: (unit, host, { snapshot }) =>
-    refusalFor(breach(unit, host, snapshot) ?? doubt(unit, host, snapshot)),
-  evict: (unit, host, { snapshot }) => breach(unit, host, snapshot),
+    refusalFor(limitViolation(unit, host, snapshot) ?? placementBlocker(unit, host, snapshot)),
+  evict: (unit, host, { snapshot }) => limitViolation(unit, host, snapshot),
 };
 
-function breach(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string | null {
+function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string | null {
   const all = limitsIn(snapshot);
   const project = all.size === 0 ? null : ownerOf(unit.name, all.keys());
   if (project === null) return null;
@@ -25,7 +25,11 @@ function breach(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string |
 }
 
 /** These reasons only prevent placement. A running unit is safe: its file contains the sandbox. */
-function doubt({ confinedIn }: UnitSpec, { id }: Host, snapshot: ClusterSnapshot): string | null {
+function placementBlocker(
+  { confinedIn }: UnitSpec,
+  { id }: Host,
+  snapshot: ClusterSnapshot,
+): string | null {
   if (confinedIn === undefined) return null;
   if (limitsIn(snapshot).get(confinedIn) === null)
     return `the limits of ${confinedIn} cannot be read: mend their record with etcdctl`;

@@ -86,4 +86,7 @@ function affinityPhrase({ requirements }: UnitSpec, peer: string): string {
 }
 
 /** `MachineOf=`: the unit has to be on the same machine as others. */
-export const machineOf: Constraint = { reject: missingPeerReason, evict: separatedPeerReason };
+export const machineOfConstraint: Constraint = {
+  reject: missingPeerReason,
+  evict: separatedPeerReason,
+};

@@ -89,12 +89,12 @@ export function machineMismatch({ requirements }: UnitSpec, host: Host): string 
 }
 
 /** Serializes the requirements that `machineMismatch` reads, as a key for caching its result. */
-export function machineKeyOf(requirements: Requirements): string {
+export function machineRequirementsKey(requirements: Requirements): string {
   const read = machineConstraints.flatMap(({ reads }) => reads.map((name) => requirements[name]));
   return JSON.stringify(read, (_, value: unknown) => (value instanceof Map ? [...value] : value));
 }
 
-export const machine: Constraint = {
+export const machinePropertiesConstraint: Constraint = {
   reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);

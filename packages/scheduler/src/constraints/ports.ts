@@ -4,16 +4,16 @@ import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { ConstraintContext } from './constraint.ts';
-import { readResourceUser } from '../hosts/previous-content.ts';
-import { presentState } from '../hosts/unit-status.ts';
-import { hasPort, portPhrase, findPortConflict } from '../hosts/host-resources.ts';
+import { readResourceConsumer } from '../hosts/previous-content.ts';
+import { reportedState } from '../hosts/unit-status.ts';
+import { describePortConflict, findPortConflict, hasPort } from '../hosts/host-resources.ts';
 
 /**
  * Returns an eviction reason if another unit on the host uses the same port. The unit that is up
  * with the port stays. If both are up, or both are down, the older one stays. A port that the other
  * unit uses only until its next restart causes no eviction.
  */
-export function portConflictOn(
+export function portEvictionReason(
   unit: UnitSpec,
   host: Host,
   model: ConstraintContext,
@@ -22,24 +22,24 @@ export function portConflictOn(
     counts: (name, claim) => {
       const other = host.placed.get(name);
       if (other === undefined || !hasPort(other.requirements.resources, claim)) return false;
-      const theirs = isUpWith(model, host, { name, claim });
-      const ours = isUpWith(model, host, { name: unit.name, claim });
+      const theirs = isUpWithPort(model, host, { name, claim });
+      const ours = isUpWithPort(model, host, { name: unit.name, claim });
       if (theirs === ours) return theirs !== null && isOlder(other, unit);
       return theirs === true;
     },
   });
-  return taken && portPhrase(taken.claim, taken.by, false);
+  return taken && describePortConflict(taken.claim, taken.by, false);
 }
 
 /** Whether a unit is up on the host with a file version that uses the port. Null if unknown. */
-export function isUpWith(
+export function isUpWithPort(
   model: ConstraintContext,
   host: Host,
   { name, claim }: { readonly name: string; readonly claim: PortClaim },
 ): boolean | null {
-  const state = presentState(model, name, host.id);
+  const state = reportedState(model, name, host.id);
   if (state === null) return null;
   if (isDown(state)) return false;
-  const ran = readResourceUser(name, model.snapshot.files.get(state.hash));
+  const ran = readResourceConsumer(name, model.snapshot.files.get(state.hash));
   return ran === null ? null : hasPort(ran.requirements.resources, claim);
 }

@@ -1,11 +1,11 @@
-import { blockedBy } from './constraint.ts';
+import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 import type { ReplacementGraph } from './replacement-graph.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 
 /** Finds a unit on the host whose `Replaces=` matches the given unit, and the pattern. */
-export function replacedOn(
+export function findReplacerOnHost(
   unit: UnitSpec,
   host: Host,
   replacements: ReplacementGraph,
@@ -22,9 +22,9 @@ export function replacedOn(
  * `Replaces=`: a machine does not take a unit that would be replaced there. Units that are there
  * already leave by preemption: see `placement/preempt.ts`.
  */
-export const replaces: Constraint = {
+export const replacesConstraint: Constraint = {
   reject: (unit, host, { replacements }) => {
-    const replaced = replacedOn(unit, host, replacements);
-    return replaced && blockedBy(replaced.by, `is there and has Replaces=${replaced.pattern}`);
+    const replaced = findReplacerOnHost(unit, host, replacements);
+    return replaced && refusalBlaming(replaced.by, `is there and has Replaces=${replaced.pattern}`);
   },
 };

@@ -1,14 +1,14 @@
 import type { Refusal } from '@muster/core';
 import {
-  lacksResources,
-  portPhrase,
+  describePortConflict,
   findPortConflict,
+  lacksResources,
   resourceShortage,
 } from '../hosts/host-resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Constraint } from './constraint.ts';
-import { portConflictOn } from './ports.ts';
+import { portEvictionReason } from './ports.ts';
 
 const noUnits: ReadonlySet<string> = new Set();
 
@@ -26,12 +26,15 @@ export function missingResources(
   if (missing !== null) return missing;
   const taken = findPortConflict(host.hostResources, unit, { without });
   if (taken === null) return null;
-  const reason = portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  const reason = describePortConflict(taken.claim, taken.by, !host.placed.has(taken.by));
   return { reason, blockedBy: taken.by };
 }
 
 /** A quick check for a lack of resources. After false, `missingResources` has to decide. */
-export function isFull({ name, requirements: { resources } }: UnitSpec, host: Host): boolean {
+export function isHostTooFull(
+  { name, requirements: { resources } }: UnitSpec,
+  host: Host,
+): boolean {
   const { hostResources } = host;
   return (
     resources !== null &&
@@ -44,7 +47,7 @@ export function isFull({ name, requirements: { resources } }: UnitSpec, host: Ho
  * Checks memory, CPU, tasks, disk and ports. A unit with `Replaces=` is not rejected here, because
  * preemption checks the resources without the units that it evicts.
  */
-export const resources: Constraint = {
+export const resourcesConstraint: Constraint = {
   reject: (unit, host) => (unit.replaces.length === 0 ? missingResources(unit, host) : null),
-  evict: portConflictOn,
+  evict: portEvictionReason,
 };

@@ -1,21 +1,21 @@
 import { movesUnderWay, predecessorsOf } from '@muster/core';
 import type { ClusterSnapshot, Refusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { blockedBy } from './constraint.ts';
+import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /** With `Sticky=yes`, a unit may only be where its data are, or where a user moves it. */
-export const sticky: Constraint = {
+export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
-    const home = homeOf(snapshot, unit);
+    const home = stickyHomeOf(snapshot, unit);
     if (home === id) return predecessorRefusal(snapshot, unit.name, id);
-    if (home === null || chosenMachine(snapshot, unit.name, home) === id) return null;
-    return { reason: dataPhrase(snapshot, unit.name, home) };
+    if (home === null || userMoveTarget(snapshot, unit.name, home) === id) return null;
+    return { reason: describeDataLocation(snapshot, unit.name, home) };
   },
   // A user has given the unit another home while this machine was absent.
   evict: ({ name, requirements }, { id }, { snapshot }) => {
     const home = requirements.isSticky ? snapshot.homes.get(name)?.machine : undefined;
-    return home === undefined || home === id ? null : dataPhrase(snapshot, name, home);
+    return home === undefined || home === id ? null : describeDataLocation(snapshot, name, home);
   },
 };
 
@@ -28,9 +28,9 @@ function predecessorRefusal(
   const { units, assignments, states } = snapshot;
   for (const other of predecessorsOf(snapshot, name)) {
     if (units.has(other))
-      return blockedBy(other, 'has the same data, and has to be destroyed first');
+      return refusalBlaming(other, 'has the same data, and has to be destroyed first');
     if ([assignments, states].some((records) => records.get(other)?.has(machine) === true))
-      return blockedBy(other, 'has the same data, and has still to end');
+      return refusalBlaming(other, 'has the same data, and has still to end');
   }
   return null;
 }
@@ -39,7 +39,10 @@ function predecessorRefusal(
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
  * unit that has just become sticky has no home record yet, so its assigned machine counts.
  */
-export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSpec): string | null {
+export function stickyHomeOf(
+  snapshot: ClusterSnapshot,
+  { name, requirements }: UnitSpec,
+): string | null {
   if (!requirements.isSticky) return null;
   const stored = snapshot.homes.get(name);
   if (stored !== undefined) return stored.machine;
@@ -52,7 +55,7 @@ export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSp
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */
-export function chosenMachine(
+export function userMoveTarget(
   { moves }: ClusterSnapshot,
   name: string,
   machine: string,
@@ -65,7 +68,7 @@ export function chosenMachine(
   return move?.to ?? null;
 }
 
-export function dataPhrase(
+export function describeDataLocation(
   { machines, homes }: ClusterSnapshot,
   name: string,
   home: string,

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, PlacementChange } from '@muster/core';
 import { forgottenMachines } from '../liveness/brake.ts';
-import type { Plan, Unplaced } from '../placement/plan.ts';
+import type { Plan, UnplacedUnit } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
@@ -17,7 +17,7 @@ export interface DryRun {
   /** Absent machines whose failover the brake has stopped. */
   readonly held: ReadonlySet<string>;
   /** `plan.unplaced`, indexed by unit name. */
-  readonly unplaced: ReadonlyMap<string, Unplaced>;
+  readonly unplaced: ReadonlyMap<string, UnplacedUnit>;
   /** `plan.changes`, indexed by unit name. */
   readonly changes: ReadonlyMap<string, PlacementChange>;
 }

@@ -1,14 +1,20 @@
 import { activityOf, isDown, movesUnderWay } from '@muster/core';
-import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
+import type { Explainer, RequestedMove, UnitDeparture } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { hostOfHolder, isOver, isRunning, presentState } from '../hosts/unit-status.ts';
+import { hasJobExited, hostOfHolder, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupOf, groupsOn, renewedGroupOf, takeoverHost } from '../moves/departure.ts';
-import { DownBudget, unspent } from '../moves/down-budget.ts';
-import { startOfMove } from '../moves/move-group.ts';
+import {
+  affinityGroupOf,
+  affinityGroupsOn,
+  decideMove,
+  failoverHostFor,
+  updatedAffinityGroupOf,
+} from '../moves/decide-move.ts';
+import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { initialMoveFields } from '../moves/move-group.ts';
 import { jobsOfMove } from '../moves/move-progress.ts';
-import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
-import { waitsForUnhealthy } from '../moves/successors.ts';
+import { isJobRunning, nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
+import { isDrainAwaitingHealth } from '../moves/successors.ts';
 import { isStarting } from '../reboots/staying-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
@@ -35,16 +41,16 @@ export function explainDrain(
     // The leader writes `drained` before it removes the last moves, which are complete by then.
     if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
-    for (const unit of units.filter((each) => waitsForUnhealthy(model, each, move)))
+    for (const unit of units.filter((each) => isDrainAwaitingHealth(model, each, move)))
       found.set(unit, { unit, type: 'waits', to, order, reason: unhealthyReason });
-    const job = nextPause(model, jobsOfMove(model, move)).waitsFor;
+    const job = nextJobPauseStep(model, jobsOfMove(model, move)).waitsFor;
     if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }
   const host = hosts.get(machine);
   const left = host === undefined ? [] : explainHost(model, host, { found, isForced });
   // A kept unit need not have an assignment.
   for (const unit of model.kept) {
-    if (presentState(model, unit, machine)?.kept === undefined || host?.placed.has(unit)) continue;
+    if (reportedState(model, unit, machine)?.kept === undefined || host?.placed.has(unit)) continue;
     const reason = `${unit} is kept there since a restore`;
     found.set(unit, { unit, type: 'stays', to: null, order: null, reason });
   }
@@ -68,13 +74,13 @@ function explainHost(
   const { id } = host;
   const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
   const busy = movingUnits(model.snapshot);
-  const budget = new DownBudget(model, busy);
+  const budget = new DisruptionBudget(model, busy);
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
-  const atWork = new Set(jobs.filter((job) => isAtWork(model, job)).map(({ unit }) => unit));
-  const options = { isForced, budget: unspent(budget), busy, isTarget: () => true };
-  const departures = groupsOn(model, host)
+  const atWork = new Set(jobs.filter((job) => isJobRunning(model, job)).map(({ unit }) => unit));
+  const options = { isForced, budget: readOnlyBudget(budget), busy, isTarget: () => true };
+  const departures = affinityGroupsOn(model, host)
     .filter((group) => !group.some(({ name }) => found.has(name)))
-    .map((group) => depart(model, group, host, options));
+    .map((group) => decideMove(model, group, host, options));
   const going = departures.filter(({ type }) => type === 'goes' || type === 'waits');
   const leaving = new Set(going.flatMap(({ group }) => group.map(({ name }) => name)));
   return departures.flatMap((departure) =>
@@ -89,7 +95,7 @@ function explainHost(
       }
       const { type, reason } = departure;
       const heir =
-        departure.isFinished === true ? takeoverHost(model, departure.group, host) : null;
+        departure.isFinished === true ? failoverHostFor(model, departure.group, host) : null;
       const stays = { unit: name, type, to: null, order: null, reason };
       const shown = heir === null ? stays : { ...stays, takenOverBy: heir.id };
       if (type !== 'stays' || isForced) return shown;
@@ -104,14 +110,14 @@ function explainHost(
 function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): boolean {
   if (type === 'moves' || type === 'goes' || type === 'waits') return false;
   if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
-  const state = presentState(model, unit, machine);
+  const state = reportedState(model, unit, machine);
   return state !== null && !isDown(state) && activityOf(state) !== 'exited';
 }
 
 function runsAgain(model: Model, name: string, machine: string): boolean {
   const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
   const isOnce = model.specs.get(name)?.requirements.isOnce === true;
-  return isLaunched && name.endsWith('.service') && !isOnce && isOver(model, name, machine);
+  return isLaunched && name.endsWith('.service') && !isOnce && hasJobExited(model, name, machine);
 }
 
 /** Plans a move that a user requests, or returns why it is impossible. Mutates the model. */
@@ -128,12 +134,12 @@ export function explainMove(
   if (to === undefined) return `machine ${machine} is not present`;
   if (!isSchedulable(to))
     return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
-  const group = groupOf(model, unit, from);
+  const group = affinityGroupOf(model, unit, from);
   // A sticky unit leaves its data behind only if the user names that unit, not one tied to it.
   const asked = unit.requirements.isSticky
     ? withUserMove(model, { units: group.map((each) => each.name), from: from.id, to: machine })
     : model;
-  const departure = depart(asked, group, from, {
+  const departure = decideMove(asked, group, from, {
     isForced: false,
     // A move that a user requests ignores `MaxUnavailable=`.
     budget: { refusal: () => null, spend: () => undefined },
@@ -147,7 +153,7 @@ export function explainMove(
     from: from.id,
     to: machine,
     order: departure.order,
-    ...startOfMove(model, { units, from: from.id }),
+    ...initialMoveFields(model, { units, from: from.id }),
   };
 }
 
@@ -169,7 +175,7 @@ export function explainTurns(
   model: Model,
   names: readonly string[],
 ): ReturnType<Explainer['turns']> {
-  const budget = unspent(new DownBudget(model, new Set()));
+  const budget = readOnlyBudget(new DisruptionBudget(model, new Set()));
   const reasons = new Map<string, string>();
   for (const name of names) {
     const unit = model.pending.get(name);
@@ -192,12 +198,12 @@ export function explainTurns(
 function noOtherPlace(
   model: Model,
   name: string,
-  budget: Pick<DownBudget, 'refusal' | 'spend'>,
+  budget: Pick<DisruptionBudget, 'refusal' | 'spend'>,
 ): string | null {
   const from = hostOfHolder(model, name);
   const unit = model.pending.get(name);
   if (from === undefined || unit === undefined) return null;
-  const departure = depart(model, renewedGroupOf(model, unit, from), from, {
+  const departure = decideMove(model, updatedAffinityGroupOf(model, unit, from), from, {
     isForced: false,
     budget,
     busy: movingUnits(model.snapshot),

@@ -1,23 +1,23 @@
 import type { Explainer } from '@muster/core';
-import { hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
+import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, renewedGroupOf } from '../moves/departure.ts';
-import { DownBudget } from '../moves/down-budget.ts';
+import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';
+import { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { holdersOf } from '../turns/turn-context.ts';
-import type { Obstacle } from '../turns/turn-context.ts';
-import { findObstacles } from '../turns/turns.ts';
+import type { TurnBlocker } from '../turns/turn-context.ts';
+import { findTurnBlockers } from '../turns/turns.ts';
 import type { DryRun } from './dry-run.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import { allMoves } from '../model/stored-moves.ts';
 
-type Answers = ReturnType<Explainer['waiting']>;
-type Answer = NonNullable<ReturnType<Answers['get']>>;
+type WaitReasons = ReturnType<Explainer['waiting']>;
+type WaitReason = NonNullable<ReturnType<WaitReasons['get']>>;
 
 interface Situation {
   readonly model: Model;
   readonly outcome: () => DryRun;
-  readonly budget: DownBudget;
+  readonly budget: DisruptionBudget;
   /** Units whose move has begun. */
   readonly moving: ReadonlySet<string>;
   /** The turns that the leader is about to give. */
@@ -32,7 +32,7 @@ export function explainWaiting(
   model: Model,
   names: readonly string[],
   outcome: () => DryRun,
-): Answers {
+): WaitReasons {
   const waiting = names.filter(
     (name) => model.pending.has(name) || model.credentials.outdated.has(name),
   );
@@ -40,17 +40,24 @@ export function explainWaiting(
   const moving = unitsBetweenMachines(model);
   const turns = new Set<CopyKey>();
   // Only the leader knows how long a unit has been up, so assume that the time has passed.
-  const isProven = (name: string, machine: string): boolean => hasArrived(model, name, machine);
-  const obstacles = findObstacles({ model, activeMoves: moving, turns, isProven });
-  const situation = { model, outcome, moving, turns, budget: new DownBudget(model, new Set()) };
+  const isAvailable = (name: string, machine: string): boolean =>
+    hasReachedDesiredState(model, name, machine);
+  const blockers = findTurnBlockers({ model, activeMoves: moving, turns, isAvailable });
+  const situation = {
+    model,
+    outcome,
+    moving,
+    turns,
+    budget: new DisruptionBudget(model, new Set()),
+  };
   // The units of a group share one blocker object, so each is explained only once.
-  const judged = new Map<Obstacle, Answer>();
+  const evaluated = new Map<TurnBlocker, WaitReason>();
   return new Map(
     waiting.map((name) => {
-      const obstacle = obstacles.get(name);
-      if (obstacle === undefined) return [name, { reason: 'it is next', isStuck: false }];
-      const answer = judged.get(obstacle) ?? judge(situation, obstacle);
-      judged.set(obstacle, answer);
+      const blocker = blockers.get(name);
+      if (blocker === undefined) return [name, { reason: 'it is next', isStuck: false }];
+      const answer = evaluated.get(blocker) ?? explainBlocker(situation, blocker);
+      evaluated.set(blocker, answer);
       return [name, answer];
     }),
   );
@@ -66,23 +73,23 @@ function unitsBetweenMachines({ snapshot }: Model): ReadonlySet<string> {
   );
 }
 
-function judge(situation: Situation, obstacle: Obstacle): Answer {
-  const { type, reason } = obstacle;
-  if (type === 'failed') return { reason, isStuck: staysDown(situation, obstacle.unit) !== null };
+function explainBlocker(situation: Situation, blocker: TurnBlocker): WaitReason {
+  const { type, reason } = blocker;
+  if (type === 'failed') return { reason, isStuck: staysDown(situation, blocker.unit) !== null };
   if (type === 'down') {
-    const stuck = judgeDown(situation, obstacle.units);
+    const stuck = explainDownUnits(situation, blocker.units);
     if (stuck === null) return { reason, isStuck: false };
-    if (obstacle.limit === undefined) return stuck;
-    const remedy = `${obstacle.limit} lets no more be down; with a higher one in the unit file, or fewer instances, the others go on`;
+    if (blocker.limit === undefined) return stuck;
+    const remedy = `${blocker.limit} lets no more be down; with a higher one in the unit file, or fewer instances, the others go on`;
     return { ...stuck, reason: `${stuck.reason}, and ${remedy}` };
   }
-  if (type === 'move') return judgeMove(situation, obstacle.unit, reason);
+  if (type === 'move') return explainMoveBlocker(situation, blocker.unit, reason);
   if (type === 'away') return { reason, isStuck: false, isAway: true };
   return { reason, isStuck: type === 'held' };
 }
 
 /** Reports as stuck if there are units and none will come up by itself. Otherwise returns null. */
-function judgeDown(situation: Situation, units: ReadonlySet<string>): Answer | null {
+function explainDownUnits(situation: Situation, units: ReadonlySet<string>): WaitReason | null {
   const reasons = [...units].sort().map((name) => staysDown(situation, name));
   const [reason = null] = reasons;
   return reason === null || reasons.includes(null) ? null : { reason, isStuck: true };
@@ -111,22 +118,22 @@ function staysDown({ model, outcome, moving, turns }: Situation, name: string): 
   return isEnding || moving.size > 0 || turns.size > 0 ? null : `${name} is down: ${reason}`;
 }
 
-function judgeMove(situation: Situation, name: string, why: string): Answer {
+function explainMoveBlocker(situation: Situation, name: string, why: string): WaitReason {
   const { model, budget, moving, turns } = situation;
   const underWay = { reason: why, isStuck: false };
   const [holder] = holdersOf(model, name);
   const from = holder && model.hosts.get(holder.machine);
   const unit = from?.placed.get(name);
   if (from === undefined || unit === undefined) return underWay;
-  const group = renewedGroupOf(model, unit, from);
+  const group = updatedAffinityGroupOf(model, unit, from);
   const refused = new Set<string>();
-  const refusal: DownBudget['refusal'] = (member) => {
+  const refusal: DisruptionBudget['refusal'] = (member) => {
     const found = budget.refusal(member);
     if (found !== null) for (const down of budget.downWith(member.name)) refused.add(down);
     return found;
   };
   const departure = model.index.tentatively(() =>
-    depart(model, group, from, {
+    decideMove(model, group, from, {
       isForced: false,
       budget: { refusal, spend: () => undefined },
       busy: moving,
@@ -136,7 +143,7 @@ function judgeMove(situation: Situation, name: string, why: string): Answer {
   if (departure.type === 'goes') return underWay;
   const reason = `${why}, but ${departure.reason}`;
   if (departure.type === 'waits')
-    return judgeDown(situation, refused) ?? { reason, isStuck: false };
+    return explainDownUnits(situation, refused) ?? { reason, isStuck: false };
   // The move is not stuck while other units move or change, because that may make room.
   return { reason, isStuck: departure.type === 'held' || (moving.size === 0 && turns.size === 0) };
 }

@@ -24,12 +24,12 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
-import { answeringState, conditionOn, isRunning, isWanted } from '../hosts/unit-status.ts';
+import { conditionOn, isRunning, isWanted, upToDateState } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { dataPhrase, homeOf } from '../constraints/sticky.ts';
-import { restartWay } from '../turns/only-instance.ts';
+import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import { chooseRestartStrategy } from '../turns/only-instance.ts';
 import type { Model } from '../model/model.ts';
-import { failuresOf } from '../placement/failures.ts';
+import { storedFailuresOf } from '../placement/failures.ts';
 
 /** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
 export function explainUnit(
@@ -40,7 +40,7 @@ export function explainUnit(
   const { unreadableUnits } = outcome.model;
   const unit = snapshot.units.get(name);
   const corrupt = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
-  const places = storedPlaces(outcome, snapshot, name);
+  const places = assignmentVerdicts(outcome, snapshot, name);
   const stored = { unit: name, notes: [], machines: byMachine(places) };
   if (corrupt !== undefined) {
     const reason = `${corrupt}; it is left exactly as it is`;
@@ -85,7 +85,7 @@ function explainWanted(
 
 /**
  * Returns a code and a phrase for why a wanted unit is on no present machine.
- * @param places - see `storedPlaces`
+ * @param places - see `assignmentVerdicts`
  */
 export function pendingReason(
   { held, unplaced, model }: DryRun,
@@ -95,9 +95,9 @@ export function pendingReason(
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
   const spec = model.specs.get(name);
-  const home = spec === undefined ? null : homeOf(model.snapshot, spec);
+  const home = spec === undefined ? null : stickyHomeOf(model.snapshot, spec);
   if (home !== null && !model.hosts.has(home) && taker === undefined)
-    return { code: 'data-absent', reason: dataPhrase(model.snapshot, name, home) };
+    return { code: 'data-absent', reason: describeDataLocation(model.snapshot, name, home) };
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is absent`;
   if (absent !== undefined && held.has(absent.machine)) {
     const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
@@ -125,16 +125,16 @@ function placingReason(gone: string, taker: string | undefined): string {
 }
 
 /** Returns a verdict for each machine that has, or is about to get, an assignment of the unit. */
-export function storedPlaces(
+export function assignmentVerdicts(
   { model, plan, changes, unplaced }: DryRun,
   snapshot: ClusterSnapshot,
   name: string,
 ): MachineVerdict[] {
   const change = changes.get(name) ?? null;
   // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
-  const isHeir = predecessorsOf(snapshot, name).length > 0;
+  const isRenamed = predecessorsOf(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
-  const current = new Map(copies.filter(([, { role }]) => !isHeir || role !== 'successor'));
+  const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
     const { machine, role } = stored;
     const isAbsent = model.absent.has(machine);
@@ -243,7 +243,7 @@ function notesOn(
     }
   }
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
-  const home = spec && homeOf(snapshot, spec);
+  const home = spec && stickyHomeOf(snapshot, spec);
   if (home !== null && !model.hosts.has(home)) {
     notes.push(
       `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`,
@@ -271,7 +271,7 @@ function wayNotes(
 ): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
-  const way = restartWay(model, model.pending.get(spec.name) ?? spec, host);
+  const way = chooseRestartStrategy(model, model.pending.get(spec.name) ?? spec, host);
   if (way === null) return [];
   const how =
     way.order === 'in-place' ? 'restarts it in place' : 'starts it on another machine first';
@@ -288,7 +288,7 @@ function failureNote(
   { name, requirements }: UnitSpec,
   machine: string,
 ): string | null {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   // systemd is still trying, or `Reschedule=` does not apply because there was no error.
   if (state === null || (state.problem === null && !isDown(state))) return null;
   if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
@@ -297,7 +297,7 @@ function failureNote(
   const failed = `it has failed on ${machine} (${why})`;
   const { reschedule } = requirements;
   if (reschedule === null) return `${failed} and stays there: it has no Reschedule=on-failure`;
-  const attempts = failuresOf(model, name)?.attempts ?? 0;
+  const attempts = storedFailuresOf(model, name)?.attempts ?? 0;
   if (attempts >= reschedule.limit) {
     const times = attempts === 1 ? 'once' : `${attempts} times`;
     return `${failed} and was tried elsewhere ${times}, which is all that RescheduleLimit= allows`;

@@ -5,7 +5,7 @@ import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { pendingUnits, unitsWithoutPlace } from './pending.ts';
+import { pendingUnits, unitsWithoutMachine } from './pending.ts';
 import { previewUnits } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainWaiting } from './explain-turns.ts';
@@ -53,7 +53,7 @@ export function createExplainer(): Explainer {
     },
     pending: (snapshot) => {
       const find = (): PendingUnit[] => {
-        const units = unitsWithoutPlace(snapshot);
+        const units = unitsWithoutMachine(snapshot);
         return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), snapshot, units);
       };
       return (of(snapshot).pending ??= find());

@@ -1,21 +1,21 @@
 import { isHolder, summarizeRefusals } from '@muster/core';
 import type { ClusterSnapshot, PendingUnit, Unit } from '@muster/core';
-import { storedPlaces, pendingReason } from './explain-unit.ts';
+import { assignmentVerdicts, pendingReason } from './explain-unit.ts';
 import { maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 
 /** Lists the wanted units that are on no present machine. This needs no dry run. */
-export function unitsWithoutPlace(snapshot: ClusterSnapshot): Unit[] {
+export function unitsWithoutMachine(snapshot: ClusterSnapshot): Unit[] {
   const found: Unit[] = [];
   for (const unit of snapshot.units.values()) {
-    if (!isWanted(unit) || isHeld(snapshot, unit.name)) continue;
+    if (!isWanted(unit) || isAssigned(snapshot, unit.name)) continue;
     found.push(unit);
   }
   return found;
 }
 
-function isHeld({ assignments, machines }: ClusterSnapshot, name: string): boolean {
+function isAssigned({ assignments, machines }: ClusterSnapshot, name: string): boolean {
   const byMachine = assignments.get(name);
   if (byMachine === undefined) return false;
   for (const stored of byMachine.values()) {
@@ -33,7 +33,7 @@ export function pendingUnits(
   const { unreadableUnits } = outcome.model;
   const pending: PendingUnit[] = [];
   for (const { name } of units) {
-    const places = storedPlaces(outcome, snapshot, name);
+    const places = assignmentVerdicts(outcome, snapshot, name);
     if (places.some(({ verdict }) => verdict === 'holds')) continue;
     const machine = places.find(({ verdict }) => verdict === 'absent')?.machine ?? null;
     const problem = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);

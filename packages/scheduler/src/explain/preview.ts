@@ -13,7 +13,7 @@ import type {
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
-import { rollingMoves } from './rolling-moves.ts';
+import { simulateRollingMoves } from './rolling-moves.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
@@ -46,7 +46,11 @@ export function previewUnits(
   const present = withoutEnding(snapshot);
   const before = runUntilSettled(present, cache, new Set());
   const changed = runUntilSettled(withUnits(present, request), cache, names);
-  const { moved, ways } = rollingMoves(changed.outcome.model, snapshot, request.rolling ?? []);
+  const { moved, ways } = simulateRollingMoves(
+    changed.outcome.model,
+    snapshot,
+    request.rolling ?? [],
+  );
   const last = { units: [], files: new Map(), destroyed: destroyedLater };
   const after =
     moved === null && destroyedLater.length === 0

@@ -3,10 +3,10 @@ import type { Assignment, ClusterSnapshot, RestartWay } from '@muster/core';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { holderOf, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { textNeedsRestart } from '../model/rolling-units.ts';
-import { findTarget, groupOf } from '../moves/departure.ts';
-import { orderFor } from '../moves/move-group.ts';
-import { restartWay } from '../turns/only-instance.ts';
+import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
+import { affinityGroupOf, findMoveTarget } from '../moves/decide-move.ts';
+import { moveOrderFor } from '../moves/move-group.ts';
+import { chooseRestartStrategy } from '../turns/only-instance.ts';
 
 /**
  * Simulates the moves by which units get their new file without downtime.
@@ -14,7 +14,7 @@ import { restartWay } from '../turns/only-instance.ts';
  * @param before - the cluster with their old files
  * @returns `moved` is the snapshot after the moves, or null if there are none
  */
-export function rollingMoves(
+export function simulateRollingMoves(
   model: Model,
   before: ClusterSnapshot,
   names: readonly string[],
@@ -28,14 +28,16 @@ export function rollingMoves(
     if (unit === undefined || copy === undefined || from?.placed.has(name) !== true) continue;
     const { isGlobal, availability } = unit.requirements;
     if (!isRestarted(model, copy)) continue;
-    const way = hasSibling(model, name) ? null : restartWay(model, unit, from, copy.hash);
+    const way = hasSibling(model, name)
+      ? null
+      : chooseRestartStrategy(model, unit, from, copy.hash);
     if (way !== null) ways.set(name, { order: way.order, reason: way.reason });
     const hasToMove = availability.maxUnavailable.amount === 0 || way?.order === 'successor-first';
     if (isGlobal || !hasToMove || !isRunning({ snapshot: before }, name, from.id)) continue;
-    const group = groupOf(model, unit, from);
-    if (orderFor(group) !== 'successor-first') continue;
+    const group = affinityGroupOf(model, unit, from);
+    if (moveOrderFor(group) !== 'successor-first') continue;
     for (const each of group) removeUnit(from, each.name);
-    const to = findTarget(model, group, { from, isTarget: () => true });
+    const to = findMoveTarget(model, group, { from, isTarget: () => true });
     for (const each of group) {
       addUnit(to ?? from, each);
       const stored = model.snapshot.assignments.get(each.name)?.get(from.id);
@@ -63,5 +65,5 @@ function hasSibling({ instances, snapshot }: Model, name: string): boolean {
 function isRestarted({ snapshot: { units, files } }: Model, copy: Assignment): boolean {
   const unit = units.get(copy.unit);
   if (unit?.desiredState !== 'launched' || copy.desiredState !== 'launched') return false;
-  return textNeedsRestart(files.get(copy.hash) ?? '', files.get(unit.hash) ?? '');
+  return fileChangeNeedsRestart(files.get(copy.hash) ?? '', files.get(unit.hash) ?? '');
 }

@@ -7,7 +7,7 @@ export function copyKey(unit: string, machine: string | null): CopyKey {
 }
 
 /** Splits a key at its spaces, which unit names cannot contain. */
-export function copyOf(key: CopyKey): { readonly unit: string; readonly machine: string } {
+export function parseCopyKey(key: CopyKey): { readonly unit: string; readonly machine: string } {
   const [unit = '', , machine = ''] = key.split(' ');
   return { unit, machine };
 }

@@ -1,12 +1,12 @@
 import {
-  amountOn,
-  describePort,
-  portsConflict,
-  formatBytes,
   allocatableOf,
-  parseCpuNumbers,
-  resourceKinds,
+  amountOn,
   capacityOf,
+  describePort,
+  formatBytes,
+  parseCpuNumbers,
+  portsConflict,
+  resourceKinds,
 } from '@muster/core';
 import type {
   Amounts,
@@ -20,7 +20,7 @@ import type {
 } from '@muster/core';
 
 /** The part of a unit that resource accounting needs. */
-export interface ResourceUser {
+export interface ResourceConsumer {
   readonly name: string;
   readonly requirements: Pick<Requirements, 'resources'>;
 }
@@ -79,7 +79,7 @@ export function createHostResources(capacity: Capacity): HostResources {
 export function allocate(
   hostResources: HostResources,
   reason: Reason,
-  { name, requirements: { resources } }: ResourceUser,
+  { name, requirements: { resources } }: ResourceConsumer,
 ): void {
   const before = hostResources.allocations.get(name);
   if (resources === (before?.reasons.get(reason) ?? null)) return;
@@ -147,7 +147,7 @@ const noUnits: ReadonlySet<string> = new Set();
  */
 export function resourceShortage(
   hostResources: HostResources,
-  { name, requirements: { resources } }: ResourceUser,
+  { name, requirements: { resources } }: ResourceConsumer,
   without: ReadonlySet<string> = noUnits,
 ): Refusal | null {
   if (resources === null) return null;
@@ -239,7 +239,7 @@ function firstMissingCpu({ cpus }: HostResources, { allowedCpus }: Resources): n
  */
 export function findPortConflict(
   hostResources: HostResources,
-  { name, requirements: { resources } }: ResourceUser,
+  { name, requirements: { resources } }: ResourceConsumer,
   {
     without = noUnits,
     counts = () => true,
@@ -271,7 +271,10 @@ export function hasPort(resources: Resources | null, claim: PortClaim): boolean 
 }
 
 /** Lists the units that use any of this unit's port numbers, including the unit itself. */
-export function portUsers({ allocations, listeners }: HostResources, name: string): string[] {
+export function unitsSharingPorts(
+  { allocations, listeners }: HostResources,
+  name: string,
+): string[] {
   const allocation = allocations.get(name);
   if (allocation === undefined) return [];
   const known = listenerKeys(allocation).flatMap((key) => [...(listeners.get(key) ?? [])]);
@@ -282,6 +285,6 @@ export function portUsers({ allocations, listeners }: HostResources, name: strin
  * The reason that users see when a port is taken.
  * @param isEnding - whether the unit that has the port is about to end
  */
-export function portPhrase(claim: PortClaim, by: string, isEnding: boolean): string {
+export function describePortConflict(claim: PortClaim, by: string, isEnding: boolean): string {
   return `${claim.option} wants ${describePort(claim)}, ${by} has it${isEnding ? ' still' : ''}`;
 }

@@ -7,11 +7,11 @@ import type { UnitSpec } from './unit-spec.ts';
  * Is notified of changes to any host, to keep indexes up to date. While changes are tentative, a
  * host also registers how to undo each of them.
  */
-export interface HostChanges {
+export interface HostChangeListener {
   unitAdded(host: Host, unit: UnitSpec): void;
   unitRemoved(host: Host, unit: UnitSpec): void;
   resourcesChanged(host: Host): void;
-  readonly isTrial: boolean;
+  readonly isTentative: boolean;
   onRollback(undo: () => void): void;
 }
 
@@ -19,7 +19,7 @@ export interface HostChanges {
 export interface Host {
   readonly id: string;
   /** The index over all hosts. It is notified of every change. */
-  readonly index: HostChanges;
+  readonly index: HostChangeListener;
   /** The position among the schedulable hosts, sorted by id. -1 if the host is not schedulable. */
   rank: number;
   /** The machine's own metadata, overridden by the operator's settings. */
@@ -58,7 +58,7 @@ export interface Host {
   /** The units of `terminating` that have `Conflicts=`. */
   readonly terminatingWithConflicts: Map<string, UnitSpec>;
   /** The unit counts per group across all hosts. They are notified of every change. */
-  readonly groupCounts: Pick<HostChanges, 'unitAdded' | 'unitRemoved'>;
+  readonly groupCounts: Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'>;
   readonly hostResources: HostResources;
 }
 
@@ -77,7 +77,7 @@ export function addUnit(host: Host, unit: UnitSpec): void {
   if (before === unit) return;
   if (before !== undefined) remove(host, before);
   add(host, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     remove(host, unit);
     if (before !== undefined) add(host, before);
@@ -89,7 +89,7 @@ export function removeUnit(host: Host, name: string): void {
   if (unit === undefined) return;
   const wasIncoming = host.incoming.delete(name);
   remove(host, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     add(host, unit);
     if (wasIncoming) host.incoming.add(name);
@@ -101,7 +101,7 @@ export function markTerminating(host: Host, name: string, unit: UnitSpec | null)
   const before = host.terminating.get(name);
   if (before === unit) return;
   setTerminating(host, name, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     if (before === undefined) markTerminated(host, name);
     else setTerminating(host, name, before);
@@ -125,7 +125,7 @@ export function startTermination(host: Host, name: string, unit: UnitSpec | null
 /** Records that a unit in `placed` cannot start on this host yet. */
 export function markIncoming(host: Host, name: string): void {
   host.incoming.add(name);
-  if (host.index.isTrial) host.index.onRollback(() => host.incoming.delete(name));
+  if (host.index.isTentative) host.index.onRollback(() => host.incoming.delete(name));
 }
 
 function add(host: Host, unit: UnitSpec): void {
@@ -154,12 +154,12 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
 }
 
 /** The writable view of a host, which only the incremental model uses. */
-export type OwnHost = { -readonly [Field in keyof Host]: Host[Field] };
+export type MutableHost = { -readonly [Field in keyof Host]: Host[Field] };
 
 export function emptyHost(
   { id, capacity }: Machine,
   { index, groupCounts }: Pick<Host, 'index' | 'groupCounts'>,
-): OwnHost {
+): MutableHost {
   return {
     id,
     index,

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { markTerminated, markTerminating, addUnit, removeUnit } from './host.ts';
+import { addUnit, markTerminated, markTerminating, removeUnit } from './host.ts';
 import { loadOf } from './load.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { scorerFor } from '../selection/score.ts';
@@ -161,9 +161,9 @@ test('machines stay sorted by load after any changes and rollbacks', () => {
           if (does === 'removeUnit') removeUnit(host, unit);
           if (does === 'markTerminating') markTerminating(host, unit, spec);
           // Only the incremental model calls this, never in a trial.
-          if (does === 'markTerminated' && !index.isTrial) markTerminated(host, unit);
-          if (does === 'beginTrial' && !index.isTrial) index.tentatively(run);
-          if (does === 'rollBack' && index.isTrial) return;
+          if (does === 'markTerminated' && !index.isTentative) markTerminated(host, unit);
+          if (does === 'beginTrial' && !index.isTentative) index.tentatively(run);
+          if (does === 'rollBack' && index.isTentative) return;
           const asked = { ...spec, name: 'x.service' };
           const order = [...index.mayTake(asked)].map(({ id }) => id);
           const { of } = scorerFor(model, { unit: asked });

@@ -1,13 +1,16 @@
 import type { ClusterSnapshot } from '@muster/core';
 import { parseIfValid, parseRequirements } from '@muster/core';
 import { allocate, deallocate } from './host-resources.ts';
-import type { HostResources, ResourceUser } from './host-resources.ts';
+import type { HostResources, ResourceConsumer } from './host-resources.ts';
 
 /**
  * Reads the resources that a unit uses with this version of its file. Null if they are unknown.
  * @param text - undefined if that version is no longer stored
  */
-export function readResourceUser(name: string, text: string | undefined): ResourceUser | null {
+export function readResourceConsumer(
+  name: string,
+  text: string | undefined,
+): ResourceConsumer | null {
   // Fast path: most units reserve nothing, and their files need not be parsed.
   if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text)) {
     return text === undefined ? null : { name, requirements: { resources: null } };
@@ -21,7 +24,7 @@ export function readResourceUser(name: string, text: string | undefined): Resour
  * machine keeps the old version until its agent has applied the new one. For a destroyed unit,
  * nothing else is recorded.
  */
-export function allocatePreviousContent(
+export function allocateForOldUnitFiles(
   hostResources: HostResources,
   { units, files, assignments, states }: ClusterSnapshot,
   { unit, machine }: { readonly unit: string; readonly machine: string },
@@ -29,7 +32,7 @@ export function allocatePreviousContent(
   const current = units.get(unit)?.hash;
   const update = (reason: 'assigned' | 'running', hash?: string, excerpt?: string): void => {
     const isOther = hash !== undefined && hash !== current;
-    const user = isOther ? readResourceUser(unit, files.get(hash) ?? excerpt) : null;
+    const user = isOther ? readResourceConsumer(unit, files.get(hash) ?? excerpt) : null;
     if (user === null) deallocate(hostResources, reason, unit);
     else allocate(hostResources, reason, user);
   };

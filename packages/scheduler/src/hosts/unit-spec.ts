@@ -1,4 +1,4 @@
-import type { NamedCredential, Glob, Requirements, ReachablePort } from '@muster/core';
+import type { Glob, NamedCredential, ReachablePort, Requirements } from '@muster/core';
 
 /** A unit with its parsed file, reduced to what the scheduler needs. */
 export interface UnitSpec {
@@ -10,7 +10,7 @@ export interface UnitSpec {
   readonly requirements: Requirements;
   readonly conflicts: readonly Glob[];
   readonly replaces: readonly Glob[];
-  /** A cache key of all requirements that decide which machines suit the unit: `machineKeyOf`. */
+  /** A cache key of all requirements that decide which machines suit the unit: `machineRequirementsKey`. */
   readonly machineKey: string;
   /** A cache key of `machineKey` and the unit's resources. Null if it needs no resources. */
   readonly resourceKey: string | null;

@@ -56,7 +56,7 @@ export function hostOfHolder(
  * Returns the unit's state as reported in the machine's current boot, or null. The state may be
  * older than the current assignment.
  */
-export function presentState(
+export function reportedState(
   { snapshot }: WithSnapshot,
   name: string,
   machine: string,
@@ -66,13 +66,13 @@ export function presentState(
 }
 
 /** Returns the unit's state if the machine has carried out the current assignment, or else null. */
-export function answeringState(
+export function upToDateState(
   model: WithSnapshot,
   name: string,
   machine: string,
 ): UnitState | null {
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
-  const state = presentState(model, name, machine);
+  const state = reportedState(model, name, machine);
   if (assignment === undefined || state === null) return null;
   return answers(model, state, assignment) ? state : null;
 }
@@ -86,7 +86,7 @@ function answers({ snapshot }: WithSnapshot, state: UnitState, assignment: Assig
 
 /** The condition of a copy since its machine carried out the current assignment. */
 export function conditionOn(model: WithSpecs, name: string, machine: string): Condition {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'changing';
   return conditionOf(state, copy.desiredState, model.specs.get(name));
@@ -96,25 +96,25 @@ export function conditionOn(model: WithSpecs, name: string, machine: string): Co
  * Returns the status of a copy's health check (`Check=`) under its current assignment. Null if the
  * copy is not active, or if it has no check or only an advisory one.
  */
-export function checkStatusOn(
+export function healthStatusOn(
   model: WithSnapshot,
   name: string,
   machine: string,
 ): CheckState['status'] | null {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const check = state?.check;
   return check === undefined || check.isAdvisory === true || !isActive(state) ? null : check.status;
 }
 
 function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'open';
   return outcomeOf(state, copy, model.specs.get(name));
 }
 
 /** Whether a copy has reached the state that its assignment asks for. A successor never has. */
-export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
+export function hasReachedDesiredState(model: WithSpecs, name: string, machine: string): boolean {
   const role = model.snapshot.assignments.get(name)?.get(machine)?.role;
   return role !== 'successor' && outcomeOn(model, name, machine) === 'done';
 }
@@ -133,8 +133,8 @@ export function failureVerb(model: WithSpecs, name: string, machine: string): 'e
 }
 
 /** Whether a launched copy is down for a good reason: it has finished, or was skipped there. */
-export function isAtRest(model: WithSpecs, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
+export function isFinishedOrSkipped(model: WithSpecs, name: string, machine: string): boolean {
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy?.desiredState !== 'launched' || !isDown(state)) return false;
   // A job that has succeeded at last is not run again because its earlier attempts were many.
@@ -145,19 +145,19 @@ export function isAtRest(model: WithSpecs, name: string, machine: string): boole
  * Whether a job has finished, so that it must not be started on another machine. A skipped job
  * counts too: with `ConditionPathExists=!/var/lib/done` it would run again elsewhere.
  */
-export function hasFinished(model: WithSpecs, name: string, machine: string): boolean {
-  return model.specs.get(name)?.endsWhenDone === true && isAtRest(model, name, machine);
+export function hasJobFinished(model: WithSpecs, name: string, machine: string): boolean {
+  return model.specs.get(name)?.endsWhenDone === true && isFinishedOrSkipped(model, name, machine);
 }
 
-/** Like `hasFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
-export function isOver(model: WithSpecs, name: string, machine: string): boolean {
-  const state = presentState(model, name, machine);
-  return (state !== null && activityOf(state) === 'exited') || hasFinished(model, name, machine);
+/** Like `hasJobFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
+export function hasJobExited(model: WithSpecs, name: string, machine: string): boolean {
+  const state = reportedState(model, name, machine);
+  return (state !== null && activityOf(state) === 'exited') || hasJobFinished(model, name, machine);
 }
 
 /** Whether a copy runs, passes its health check, and has no stop or restart pending. */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
-  const state = presentState(model, name, machine);
+  const state = reportedState(model, name, machine);
   return state !== null && isServing(state) && keepsRunning(model, state);
 }
 
@@ -165,15 +165,15 @@ export function isRunning(model: WithSnapshot, name: string, machine: string): b
  * Whether a copy is unhealthy but still gets requests, because no copy of its route is healthy. It
  * must not simply be stopped: a new copy would get no requests until it passes its check.
  */
-export function servesWhileFailing(model: WithSnapshot, unit: string, machine: string): boolean {
-  const state = presentState(model, unit, machine);
+export function servesWhileUnhealthy(model: WithSnapshot, unit: string, machine: string): boolean {
+  const state = reportedState(model, unit, machine);
   if (state === null || !hasLapsed(state) || !keepsRunning(model, state)) return false;
   return getsRequests(model.snapshot.addresses, { unit, machine });
 }
 
 /** Whether the copy serves clients, so that stopping it would affect them. */
 export function hasClients(model: WithSnapshot, name: string, machine: string): boolean {
-  return isRunning(model, name, machine) || servesWhileFailing(model, name, machine);
+  return isRunning(model, name, machine) || servesWhileUnhealthy(model, name, machine);
 }
 
 function keepsRunning(model: WithSnapshot, state: UnitState): boolean {

@@ -1,13 +1,16 @@
-import { decideTrials } from '../turns/credential-trials.ts';
-import type { Verdict } from '../turns/credential-trials.ts';
+import { decideCredentialTrials } from '../turns/credential-trials.ts';
+import type { CredentialVerdict } from '../turns/credential-trials.ts';
 import type { TermContext } from './scheduler-options.ts';
 import type { Model } from '../model/model.ts';
 
 /** Keeps or rolls back new credential values. The next pass retries a write that fails. */
-export async function endTrials(context: TermContext, readModel: () => Model): Promise<void> {
+export async function endCredentialTrials(
+  context: TermContext,
+  readModel: () => Model,
+): Promise<void> {
   const { view, clock, log } = context;
   if (![...view.snapshot().credentials.values()].some(({ isOnTrial }) => isOnTrial)) return;
-  for (const verdict of decideTrials(readModel(), clock.now())) {
+  for (const verdict of decideCredentialTrials(readModel(), clock.now())) {
     // A damaged value or a full etcd must not keep the leader from its other work.
     await writeVerdict(context, verdict).catch((err: unknown) =>
       log.warn({ err }, 'cannot end the trial of a credential now'),
@@ -17,7 +20,7 @@ export async function endTrials(context: TermContext, readModel: () => Model): P
 
 async function writeVerdict(
   { leadership: { credentials }, clock, log }: TermContext,
-  { credential, rollback }: Verdict,
+  { credential, rollback }: CredentialVerdict,
 ): Promise<void> {
   const { name, origin, modRevision } = credential;
   const stored = await credentials.read(name);

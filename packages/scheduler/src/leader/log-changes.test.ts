@@ -1,9 +1,9 @@
 import { PlannedCluster } from '../testing/planned-cluster.ts';
-import { logChanges } from './log-changes.ts';
+import { logPlacementChanges } from './log-changes.ts';
 
 function logNextPlan(cluster: PlannedCluster): object[] {
   const lines: object[] = [];
-  logChanges({ info: (fields) => void lines.push(fields) }, cluster.applyPlan().changes);
+  logPlacementChanges({ info: (fields) => void lines.push(fields) }, cluster.applyPlan().changes);
   return lines;
 }
 

@@ -7,7 +7,10 @@ const unitsPerLine = 100;
  * Logs one line for each assignment. The first assignments of a large launch share lines, which
  * spares musterd and journald thousands of them. Their reasons are in the records and events.
  */
-export function logChanges(log: Pick<Log, 'info'>, changes: readonly PlacementChange[]): void {
+export function logPlacementChanges(
+  log: Pick<Log, 'info'>,
+  changes: readonly PlacementChange[],
+): void {
   const launched = new SetsByKey();
   for (const { unit, assign, withdraw, placementRevision } of changes) {
     for (const { machine, role, desiredState, reason } of assign) {

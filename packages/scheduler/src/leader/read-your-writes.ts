@@ -1,16 +1,16 @@
 import type { Clock, ClusterView, PlacementChange } from '@muster/core';
 
 /** The timeout for the leader's snapshot to show one of its own writes. */
-export const catchUpMs = 2_000;
+export const catchUpTimeoutMs = 2_000;
 const seenEveryMs = 5;
 
-/** Resolves when `isSeen` returns true, after `catchUpMs`, or when the signal aborts. */
-export async function untilSeen(
+/** Resolves when `isSeen` returns true, after `catchUpTimeoutMs`, or when the signal aborts. */
+export async function waitUntilVisible(
   clock: Pick<Clock, 'monotonic' | 'sleep'>,
   signal: AbortSignal,
   isSeen: () => boolean,
 ): Promise<void> {
-  const end = clock.monotonic() + catchUpMs;
+  const end = clock.monotonic() + catchUpTimeoutMs;
   while (!signal.aborted && !isSeen() && clock.monotonic() < end) {
     await clock.sleep(seenEveryMs, signal);
   }
@@ -54,9 +54,9 @@ export class ReadYourWrites {
    * @throws {StoreUnavailableError} if it could not be read; the next call waits again
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    await untilSeen(this.#clock, signal, () => !this.#isMissing());
+    await waitUntilVisible(this.#clock, signal, () => !this.#isMissing());
     if (signal.aborted) return;
-    if (this.#unseen === 'unknown' || this.#isMissing()) await this.#view.refresh(catchUpMs);
+    if (this.#unseen === 'unknown' || this.#isMissing()) await this.#view.refresh(catchUpTimeoutMs);
     this.#unseen = null;
   }
 

@@ -10,7 +10,7 @@ import type {
   PassEnd,
   StoreConnectivity,
 } from '@muster/core';
-import type { KeeperOptions } from '../files/keeper-updates.ts';
+import type { KeeperOptions } from '../files/keeper-controller.ts';
 import type { PlanCounts } from './plan-counts.ts';
 
 export interface SchedulerOptions extends KeeperOptions {
@@ -28,7 +28,7 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly machineTtlMs: number;
   /** How long etcd keeps old revisions. Null if the scheduler does not compact etcd. */
   readonly compactMs: number | null;
-  /** How often `SelfCheck` verifies a plan, in ms. The default is five minutes. */
+  /** How often `PlanSelfCheck` verifies a plan, in ms. The default is five minutes. */
   readonly checkMs?: number;
   /**
    * Runs further leader-only work concurrently with the passes, until the signal aborts. The view

@@ -1,8 +1,8 @@
 import { linkSignals } from '@muster/core';
 import type { ClusterView, Leadership, Revision } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { catchUpMs } from './read-your-writes.ts';
-import { PlanReport } from './plan-report.ts';
+import { catchUpTimeoutMs } from './read-your-writes.ts';
+import { PlanProblemLog } from './plan-problem-log.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';
 import { Term } from './term.ts';
 
@@ -15,13 +15,13 @@ const retryMs = 500;
 export class Scheduler {
   readonly #options: SchedulerOptions;
   readonly #specCache: UnitSpecCache = new Map();
-  readonly #report: PlanReport;
+  readonly #report: PlanProblemLog;
 
   #compactMs: number | null;
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
-    this.#report = new PlanReport(options.log);
+    this.#report = new PlanProblemLog(options.log);
     this.#compactMs = options.compactMs;
   }
 
@@ -51,8 +51,8 @@ export class Scheduler {
     const view = await this.#open(signal);
     if (view !== null && (await this.#catchUp(view, leadership.fence, signal))) {
       const compactMs = (): number | null => this.#compactMs;
-      const lasting = { specCache: this.#specCache, report: this.#report, compactMs };
-      await new Term({ ...this.#options, view, leadership, signal }, lasting).run();
+      const shared = { specCache: this.#specCache, report: this.#report, compactMs };
+      await new Term({ ...this.#options, view, leadership, signal }, shared).run();
     }
     await view?.close();
     if (!leadership.signal.aborted) {
@@ -85,7 +85,7 @@ export class Scheduler {
     let isLogged = false;
     while (!signal.aborted) {
       try {
-        await view.atLeast(fence, catchUpMs);
+        await view.atLeast(fence, catchUpTimeoutMs);
         return !signal.aborted;
       } catch (err) {
         const message =

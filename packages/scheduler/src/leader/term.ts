@@ -1,46 +1,46 @@
 import { maxMoves, ReconcileLoop } from '@muster/core';
 import type { AddressChange, Loss, PlacementChange, Revision } from '@muster/core';
 import { isHeld } from '@muster/core/recovery';
-import { KeeperUpdates } from '../files/keeper-updates.ts';
-import type { KeeperStep } from '../files/keeper-updates.ts';
-import { HostUpdates } from '../routes/host-updates.ts';
-import type { HostStep } from '../routes/host-updates.ts';
-import { TimerUpdates } from '../timers/timer-updates.ts';
-import type { TimerStep } from '../timers/timer-updates.ts';
-import { earliest, WakeTimer } from './wake-timer.ts';
-import { brakeRecord, endedLosses, forgottenMachines } from '../liveness/brake.ts';
+import { KeeperController } from '../files/keeper-controller.ts';
+import type { KeeperListPlan } from '../files/keeper-controller.ts';
+import { RouteHostController } from '../routes/route-host-controller.ts';
+import type { RouteHostWrites } from '../routes/route-host-controller.ts';
+import { TimerController } from '../timers/timer-controller.ts';
+import type { TimerRecordWrites } from '../timers/timer-controller.ts';
+import { earliestDeadline, WakeTimer } from './wake-timer.ts';
+import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../liveness/brake.ts';
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { catchUpMs, ReadYourWrites } from './read-your-writes.ts';
-import { SelfCheck } from '../planner/self-check.ts';
-import { Pace } from './pace.ts';
-import { PlanReport } from './plan-report.ts';
+import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
+import { PlanSelfCheck } from '../planner/self-check.ts';
+import { PassPacer } from './pass-pacer.ts';
+import { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
-import { Reboots } from './reboots.ts';
-import { Restores } from './restores.ts';
-import type { ReleasePlan } from '../restores/plan-releases.ts';
+import { RebootController } from './reboot-controller.ts';
+import { RestoreController } from './restore-controller.ts';
+import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import type { TermContext } from './scheduler-options.ts';
-import { Rollouts } from './rollouts.ts';
-import { writeOrder } from './write-order.ts';
+import { RolloutController } from './rollout-controller.ts';
+import { orderChangesForCommit } from './write-order.ts';
 import { countMoves } from './plan-counts.ts';
-import { logChanges } from './log-changes.ts';
-import { nextMoves } from '../moves/mover.ts';
-import type { MoverStep } from '../moves/mover.ts';
+import { logPlacementChanges } from './log-changes.ts';
+import { planNextMoves } from '../moves/mover.ts';
+import type { MoveRecordWrites } from '../moves/mover.ts';
 import { Rebalancer } from '../moves/rebalancer.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import {
-  whileChangesStand,
+  guardByRollingChanges,
   writeAddresses,
-  writeChanges,
-  writeLosses,
+  writeBrakeAndLosses,
   writeMoves,
   writeRebalanceRecord,
+  writeRollingChanges,
 } from './write-records.ts';
-import { endTrials } from './end-trials.ts';
+import { endCredentialTrials } from './end-trials.ts';
 
 const resyncMs = 30_000;
 const savedRestMs = 100;
@@ -55,9 +55,9 @@ const maxReasons = 10;
 const maxFirstChanges = 1_000;
 
 /** What a term takes over from the scheduler, because it outlasts a change of the leader. */
-interface Lasting {
+interface SchedulerState {
   readonly specCache: UnitSpecCache;
-  readonly report: PlanReport;
+  readonly report: PlanProblemLog;
   readonly compactMs: () => number | null;
 }
 
@@ -65,14 +65,14 @@ interface Lasting {
 interface Decisions {
   readonly plan: Plan;
   readonly addresses: readonly AddressChange[];
-  readonly keepers: KeeperStep;
-  readonly routes: HostStep;
-  readonly timers: TimerStep;
-  readonly releases: ReleasePlan;
-  readonly brake: ReturnType<typeof brakeRecord>;
+  readonly keepers: KeeperListPlan;
+  readonly routes: RouteHostWrites;
+  readonly timers: TimerRecordWrites;
+  readonly releases: KeptCopyReleasePlan;
+  readonly brake: ReturnType<typeof nextBrakeRecord>;
   readonly endedLosses: readonly Loss[];
   readonly rebalance: RebalanceStep;
-  readonly moves: MoverStep;
+  readonly moves: MoveRecordWrites;
   /** The revisions of the snapshot and of its records, which the writes compare. */
   readonly revisions: Readonly<Record<'snapshot' | 'brake' | 'rebalance' | 'moves', Revision>>;
 }
@@ -84,21 +84,21 @@ interface Decisions {
  */
 export class Term {
   readonly #context: TermContext;
-  readonly #lasting: Lasting;
+  readonly #shared: SchedulerState;
   readonly #loop: ReconcileLoop;
   readonly #wakeTimer: WakeTimer;
   readonly #planner: Planner;
   readonly #readYourWrites: ReadYourWrites;
-  readonly #selfCheck: SelfCheck;
+  readonly #selfCheck: PlanSelfCheck;
   readonly #failureDetector: FailureDetector;
-  readonly #rollouts: Rollouts;
-  readonly #reboots: Reboots;
-  readonly #restores: Restores;
-  readonly #routes: HostUpdates;
-  readonly #timers: TimerUpdates;
-  readonly #keepers: KeeperUpdates;
+  readonly #rollouts: RolloutController;
+  readonly #reboots: RebootController;
+  readonly #restores: RestoreController;
+  readonly #routes: RouteHostController;
+  readonly #timers: TimerController;
+  readonly #keepers: KeeperController;
   readonly #rebalancer = new Rebalancer();
-  readonly #pace = new Pace();
+  readonly #pace = new PassPacer();
   /** What the previous plan hands on to the next one. */
   #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
   /** For each unit, the number of consecutive passes in which etcd has refused its change. */
@@ -106,20 +106,20 @@ export class Term {
   #maxChanges = maxFirstChanges;
   #lastError = '';
 
-  constructor(context: TermContext, lasting: Lasting) {
+  constructor(context: TermContext, shared: SchedulerState) {
     const { view, clock, observer, signal } = context;
     this.#context = context;
-    this.#lasting = lasting;
-    this.#planner = new Planner(view, lasting.specCache);
+    this.#shared = shared;
+    this.#planner = new Planner(view, shared.specCache);
     this.#readYourWrites = new ReadYourWrites(view, clock);
-    this.#selfCheck = new SelfCheck(context);
+    this.#selfCheck = new PlanSelfCheck(context);
     this.#failureDetector = new FailureDetector(context);
-    this.#rollouts = new Rollouts(context);
-    this.#reboots = new Reboots(context);
-    this.#restores = new Restores(context);
-    this.#routes = new HostUpdates(context);
-    this.#timers = new TimerUpdates(context);
-    this.#keepers = new KeeperUpdates(context);
+    this.#rollouts = new RolloutController(context);
+    this.#reboots = new RebootController(context);
+    this.#restores = new RestoreController(context);
+    this.#routes = new RouteHostController(context);
+    this.#timers = new TimerController(context);
+    this.#keepers = new KeeperController(context);
     this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
     this.#loop = new ReconcileLoop({
       clock,
@@ -136,7 +136,7 @@ export class Term {
   /** Runs all background duties of a leader until the term ends. */
   async run(): Promise<void> {
     const { view, leadership, clock, log, signal, whileLeading } = this.#context;
-    const { compactMs } = this.#lasting;
+    const { compactMs } = this.#shared;
     const unsubscribe = view.onChange(() => this.#loop.kick());
     const duties = [
       whileLeading?.({ view, leadership }, signal),
@@ -163,21 +163,21 @@ export class Term {
     if (signal.aborted) return;
     if (isHeld(view.snapshot().restore))
       return this.#wakeTimer.set(await this.#restores.hold(read()));
-    await endTrials(context, read);
+    await endCredentialTrials(context, read);
     const rolloutsAt = await this.#rollouts.advance();
     const decided = await this.#failureDetector.check(read, (report) => this.#decide(report));
     const { plan, addresses, releases, brake, moves, revisions } = decided;
-    const wakeAt = earliest([plan.wakeAt, rolloutsAt, releases.wakeAt]);
+    const wakeAt = earliestDeadline([plan.wakeAt, rolloutsAt, releases.wakeAt]);
     this.#wakeTimer.set(wakeAt);
-    this.#lasting.report.log(plan);
+    this.#shared.report.log(plan);
     if (signal.aborted) return;
 
     // Keepers come first, because ending a loss removes the record that says why one is replaced.
     await this.#keepers.write(decided.keepers);
-    await writeLosses(context, decided, revisions.brake);
+    await writeBrakeAndLosses(context, decided, revisions.brake);
     await this.#timers.write(decided.timers);
     // The plan depends on the records of rolling changes and moves, so it is dropped without them.
-    if (!(await writeChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
+    if (!(await writeRollingChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
     await this.#restores.write(releases);
     if (!(await writeRebalanceRecord(context, decided.rebalance, revisions.rebalance)))
       return this.#loop.kick();
@@ -194,20 +194,20 @@ export class Term {
     // Reboots are decided only from a snapshot that has all other decisions, including the brake's.
     if (brake !== null || moves.moves !== null) return;
     if (addresses.length + plan.changeWrites.length > 0) return;
-    this.#wakeTimer.set(earliest([wakeAt, await this.#reboots.step(read)]));
+    this.#wakeTimer.set(earliestDeadline([wakeAt, await this.#reboots.step(read)]));
   }
 
   async #commitPlacements({ plan, addresses, revisions }: Decisions): Promise<void> {
     const { view, leadership, clock, log, observer, signal } = this.#context;
     const writtenAt = clock.monotonic();
     this.#readYourWrites.begin();
-    const ordered = this.#timers.stamped(writeOrder(plan.changes));
-    const changes = whileChangesStand(view.snapshot(), ordered);
+    const ordered = this.#timers.stamped(orderChangesForCommit(plan.changes));
+    const changes = guardByRollingChanges(view.snapshot(), ordered);
     const results = await leadership.commit(changes);
     observer?.committed(results);
     const committed = changes.filter((_, i) => results[i] === 'committed');
     this.#readYourWrites.end(committed);
-    logChanges(log, committed);
+    logPlacementChanges(log, committed);
     const refused = changes.filter((_, i) => results[i] === 'conflict');
     if (refused.length > 0) this.#loop.kick();
     await writeAddresses(this.#context, addresses);
@@ -223,8 +223,8 @@ export class Term {
     const before = this.#conflicts;
     this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
     const inARow = [...this.#conflicts.values()].reduce((a, b) => Math.max(a, b), 0);
-    if (inARow === 1) await view.atLeast(revision + 1, catchUpMs);
-    if (inARow > 1) await view.refresh(catchUpMs);
+    if (inARow === 1) await view.atLeast(revision + 1, catchUpTimeoutMs);
+    if (inARow > 1) await view.refresh(catchUpTimeoutMs);
     if (inARow > 2) {
       const units = [...this.#conflicts.keys()].join(', ');
       throw new Error(`etcd refuses the changes of ${units}, although the cluster was read again`);
@@ -237,21 +237,21 @@ export class Term {
     const { snapshot } = model;
     const plan = this.#plan(report);
     const rebalance = this.#rebalancer.step(model, plan, { now, at: clock.now() });
-    const moves = nextMoves(model, plan, clock.now());
+    const moves = planNextMoves(model, plan, clock.now());
     const keepers = this.#keepers.decide(snapshot);
     const addresses = this.#planner.addresses.plan(model, plan, absentSince);
     const routes = this.#routes.decide(snapshot, this.#planner.addresses.routed, addresses);
     const timers = this.#timers.decide(snapshot, this.#planner.openTimers);
     const deadlines = [plan, report, rebalance, keepers, routes, timers].map((each) => each.wakeAt);
     return {
-      plan: { ...plan, wakeAt: earliest(deadlines) },
+      plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,
       keepers,
       routes,
       timers,
       releases: this.#restores.decide(model, plan),
-      brake: brake && brakeRecord(snapshot, brake.decision, brake.input),
-      endedLosses: endedLosses(model),
+      brake: brake && nextBrakeRecord(snapshot, brake.decision, brake.input),
+      endedLosses: obsoleteLossRecords(model),
       rebalance: rebalance.step,
       moves,
       revisions: {

@@ -39,7 +39,7 @@ export class WakeTimer {
 }
 
 /** Returns the earliest of these deadlines, where null stands for no deadline. */
-export function earliest(times: readonly (number | null)[]): number | null {
+export function earliestDeadline(times: readonly (number | null)[]): number | null {
   const set = times.filter((time) => time !== null);
   return set.length === 0 ? null : Math.min(...set);
 }

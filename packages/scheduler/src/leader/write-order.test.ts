@@ -1,6 +1,6 @@
 import type { PlacementChange } from '@muster/core';
 import fc from 'fast-check';
-import { writeOrder } from './write-order.ts';
+import { orderChangesForCommit } from './write-order.ts';
 
 type Kind = 'new' | 'failover' | 'withdrawal' | 'update';
 
@@ -25,7 +25,7 @@ const machineOf = ({ assign }: PlacementChange): string | undefined => assign.at
 
 test.each(['new', 'failover'] as const)('%s: machines get 16 units each in turn', (kind) => {
   const changes = Array.from({ length: 40 }, (_, i) => change(kind, i % 2 === 0 ? 'a' : 'b', i));
-  expect(writeOrder(changes).map(machineOf).join('')).toBe(
+  expect(orderChangesForCommit(changes).map(machineOf).join('')).toBe(
     `${'a'.repeat(16)}${'b'.repeat(16)}aaaabbbb`,
   );
 });
@@ -39,7 +39,7 @@ test('each machine keeps its changes in order, and nothing overtakes a withdrawa
     for (const machine of machines) {
       const concerns = (each: PlacementChange): boolean =>
         machineOf(each) === machine || /^(?:withdrawal|update)/.test(each.unit);
-      expect(writeOrder(changes).filter(concerns)).toEqual(changes.filter(concerns));
+      expect(orderChangesForCommit(changes).filter(concerns)).toEqual(changes.filter(concerns));
     }
   });
   fc.assert(property);
@@ -49,7 +49,7 @@ test('neighbours that go to the same machine stay together', () => {
   const plans = fc.array(fc.constantFrom('a', 'b'), { minLength: 80 });
   const property = fc.property(plans, (machines) => {
     const changes = machines.map((machine, i) => change('new', machine, i));
-    const ordered = writeOrder(changes);
+    const ordered = orderChangesForCommit(changes);
     const separated = changes.filter(
       (each, i) =>
         machines[i] === machines[i + 1] && ordered[ordered.indexOf(each) + 1] !== changes[i + 1],

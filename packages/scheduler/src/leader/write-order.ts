@@ -10,7 +10,9 @@ const unitsInARow = 16;
  * needs fewer passes. The changes that concern one present machine keep their order, and nothing
  * overtakes a change that does more than give a unit to one machine.
  */
-export function writeOrder(changes: readonly PlacementChange[]): readonly PlacementChange[] {
+export function orderChangesForCommit(
+  changes: readonly PlacementChange[],
+): readonly PlacementChange[] {
   if (changes.length <= fewChanges) return changes;
   const groups: PlacementChange[][] = [];
   /** Maps each machine to its latest group. */

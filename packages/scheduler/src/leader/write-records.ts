@@ -8,17 +8,17 @@ import type {
   Revision,
 } from '@muster/core';
 import type { Plan } from '../placement/plan.ts';
-import { catchUpMs, untilSeen } from './read-your-writes.ts';
-import type { MoverStep } from '../moves/mover.ts';
+import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import type { MoveRecordWrites } from '../moves/mover.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
-import type { brakeRecord } from '../liveness/brake.ts';
+import type { nextBrakeRecord } from '../liveness/brake.ts';
 import type { TermContext } from './scheduler-options.ts';
 
 /**
  * Writes the records of rolling changes, and waits briefly until the snapshot contains them.
  * @returns false after a conflict, or if another daemon leads
  */
-export async function writeChanges(
+export async function writeRollingChanges(
   { view, leadership, clock, log, signal }: TermContext,
   { changeWrites: writes, changes }: Pick<Plan, 'changeWrites' | 'changes'>,
 ): Promise<boolean> {
@@ -32,7 +32,7 @@ export async function writeChanges(
   });
   const isSeen = ({ name, expect }: ChangeWrite): boolean =>
     (view.snapshot().changes.get(name)?.modRevision ?? 0) !== expect;
-  await untilSeen(clock, signal, () => writes.every(isSeen));
+  await waitUntilVisible(clock, signal, () => writes.every(isSeen));
   if (result !== 'committed') return false;
   for (const failure of writes.flatMap(({ record }) => record?.failures ?? [])) {
     const { unit, machine, reason, rolledBack } = failure;
@@ -45,7 +45,7 @@ export async function writeChanges(
  * Makes each change conditional on the record of its rolling change being unchanged.
  * @param snapshot - has to contain the records that this pass has written
  */
-export function whileChangesStand(
+export function guardByRollingChanges(
   snapshot: ClusterSnapshot,
   changes: readonly PlacementChange[],
 ): readonly PlacementChange[] {
@@ -57,10 +57,10 @@ export function whileChangesStand(
   });
 }
 
-/** Like `writeChanges`, but for the tasks of machines and the `moves` record. */
+/** Like `writeRollingChanges`, but for the tasks of machines and the `moves` record. */
 export async function writeMoves(
   { view, leadership, clock, log, signal }: TermContext,
-  { moves, maintenance }: MoverStep,
+  { moves, maintenance }: MoveRecordWrites,
   movesRevision: Revision,
 ): Promise<boolean> {
   // Tasks come first, so that a failure is recorded before its move is removed.
@@ -69,20 +69,20 @@ export async function writeMoves(
     const result = await leadership.writeMaintenance(record);
     const revision = (): Revision | undefined =>
       view.snapshot().maintenance.get(machine)?.modRevision;
-    await untilSeen(clock, signal, () => revision() !== modRevision);
+    await waitUntilVisible(clock, signal, () => revision() !== modRevision);
     if (result !== 'committed') return false;
     log.info({ machine, state: task?.state, failed: task?.failed }, 'draining a machine');
   }
   if (moves === null) return true;
   const result = await leadership.writeMoves(moves, movesRevision);
   const revision = (): Revision => view.snapshot().moves?.modRevision ?? 0;
-  await untilSeen(clock, signal, () => revision() !== movesRevision);
+  await waitUntilVisible(clock, signal, () => revision() !== movesRevision);
   if (result !== 'committed') return false;
   log.debug({ moves }, 'moving units');
   return true;
 }
 
-/** Like `writeChanges`, but for the `rebalance` record, which must have the revision `expect`. */
+/** Like `writeRollingChanges`, but for the `rebalance` record, which must have the revision `expect`. */
 export async function writeRebalanceRecord(
   { view, leadership, clock, log, signal }: TermContext,
   step: RebalanceStep,
@@ -91,7 +91,11 @@ export async function writeRebalanceRecord(
   if (step === null) return true;
   const record = step.type === 'write' ? step.record : null;
   const result = await leadership.writeRebalance(record, expect);
-  await untilSeen(clock, signal, () => (view.snapshot().rebalance?.modRevision ?? 0) !== expect);
+  await waitUntilVisible(
+    clock,
+    signal,
+    () => (view.snapshot().rebalance?.modRevision ?? 0) !== expect,
+  );
   if (result !== 'committed') return false;
   if (record === null) log.info({}, 'the rebalance is over');
   else if (record.end?.type === 'failed') log.warn({ ...record }, 'the rebalance has failed');
@@ -100,12 +104,12 @@ export async function writeRebalanceRecord(
 }
 
 /** Writes the `brake` record if it has changed, and removes obsolete loss records. */
-export async function writeLosses(
+export async function writeBrakeAndLosses(
   { leadership, clock, log }: TermContext,
   {
     brake: record,
     endedLosses,
-  }: { brake: ReturnType<typeof brakeRecord>; endedLosses: readonly Loss[] },
+  }: { brake: ReturnType<typeof nextBrakeRecord>; endedLosses: readonly Loss[] },
   recordRevision: Revision,
 ): Promise<void> {
   if (record !== null) {
@@ -126,5 +130,5 @@ export async function writeAddresses(
   if (changes.length === 0) return;
   const revision = await leadership.writeAddresses(changes);
   if (revision !== null)
-    await view.atLeast(revision, catchUpMs).catch(() => view.refresh(catchUpMs));
+    await view.atLeast(revision, catchUpTimeoutMs).catch(() => view.refresh(catchUpTimeoutMs));
 }

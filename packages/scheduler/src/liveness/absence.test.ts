@@ -1,10 +1,13 @@
 import { updateAbsences } from './absence.ts';
-import type { Absences } from '../placement/plan.ts';
+import type { AbsenceTimes } from '../placement/plan.ts';
 import type { AbsenceInput } from './absence.ts';
 
 const matureMs = 10_000;
 
-function update(before: Absences, input: Partial<AbsenceInput> & { now: number }): Absences {
+function update(
+  before: AbsenceTimes,
+  input: Partial<AbsenceInput> & { now: number },
+): AbsenceTimes {
   return updateAbsences(before, {
     absent: new Set(['m1']),
     shutDown: new Set(),
@@ -14,7 +17,7 @@ function update(before: Absences, input: Partial<AbsenceInput> & { now: number }
   });
 }
 
-const none: Absences = new Map();
+const none: AbsenceTimes = new Map();
 
 test('an absence counts from when it was first seen until the machine is back', () => {
   const first = update(none, { now: 20_000 });

@@ -1,11 +1,11 @@
 import type { Loss } from '@muster/core';
 import {
-  brakeRecord,
   decideBrake,
-  delayRelease,
-  endedLosses,
-  isOverdue,
+  delayBrakeRelease,
+  isLeaseOverdue,
   needsLeaseCheck,
+  nextBrakeRecord,
+  obsoleteLossRecords,
   readBrakeInput,
 } from './brake.ts';
 import type { BrakeInput } from './brake.ts';
@@ -89,12 +89,12 @@ test.each([
   [600, 597, false],
   [600, 2, true],
 ])('a lease of %i s with %i s left is overdue: %s', (grantedSeconds, leftSeconds, expected) => {
-  expect(isOverdue({ grantedSeconds, leftSeconds })).toBe(expected);
+  expect(isLeaseOverdue({ grantedSeconds, leftSeconds })).toBe(expected);
 });
 
 test('after each machine that is back, the brake waits for the next one', () => {
-  const at = (now: number, before: Parameters<typeof delayRelease>[0], ...lost: string[]) =>
-    delayRelease(before, { lost: new Set(lost), now, graceMs: 10 });
+  const at = (now: number, before: Parameters<typeof delayBrakeRelease>[0], ...lost: string[]) =>
+    delayBrakeRelease(before, { lost: new Set(lost), now, graceMs: 10 });
   const first = at(5, null, 'm1', 'm2');
   expect(first.isOver).toBe(false);
   expect(at(14, first, 'm1', 'm2').isOver).toBe(false);
@@ -193,17 +193,17 @@ describe('the record of the brake', () => {
 
   test('lists the absent machines, and is written only when they change', () => {
     const expected = { ...held, reason: '3 of 5 machines are absent' };
-    expect(brakeRecord(snapshot(null), 'on', input(3, 2))).toEqual(expected);
-    expect(brakeRecord(snapshot(held), 'on', input(3, 2))).toBeNull();
-    expect(brakeRecord(snapshot(held), 'on', input(4, 1))).toEqual({
+    expect(nextBrakeRecord(snapshot(null), 'on', input(3, 2))).toEqual(expected);
+    expect(nextBrakeRecord(snapshot(held), 'on', input(3, 2))).toBeNull();
+    expect(nextBrakeRecord(snapshot(held), 'on', input(4, 1))).toEqual({
       isOn: true,
       machines: ['m1', 'm2', 'm3', 'm4'],
       reason: '4 of 5 machines are absent',
     });
-    expect(brakeRecord(snapshot(held), 'on', input(2, 2, ['m3']))).toBeNull();
-    expect(brakeRecord(snapshot(null), 'off', input(1, 4))).toBeNull();
-    expect(brakeRecord(snapshot(null), 'waits', input(1, 4))).toBeNull();
-    expect(brakeRecord(snapshot(held), 'waits', input(2, 3))).toBeNull();
+    expect(nextBrakeRecord(snapshot(held), 'on', input(2, 2, ['m3']))).toBeNull();
+    expect(nextBrakeRecord(snapshot(null), 'off', input(1, 4))).toBeNull();
+    expect(nextBrakeRecord(snapshot(null), 'waits', input(1, 4))).toBeNull();
+    expect(nextBrakeRecord(snapshot(held), 'waits', input(2, 3))).toBeNull();
   });
 
   test.each([
@@ -221,7 +221,7 @@ describe('the record of the brake', () => {
     ],
     ['their units were destroyed', {}, 'nothing is to be held back'],
   ])('says why the brake went off: %s', (_, more, reason) => {
-    expect(brakeRecord(snapshot(held, more), 'off', input(0, 5))).toEqual({
+    expect(nextBrakeRecord(snapshot(held, more), 'off', input(0, 5))).toEqual({
       isOn: false,
       machines: ['m1', 'm2', 'm3'],
       reason,
@@ -233,7 +233,7 @@ test('a loss record is over when the machine is back or has no assignments', () 
   const cluster = new Cluster().machine('m1').machine('m2').unit('a.service').unit('b.service');
   cluster.settle();
   const over = (): string[] =>
-    endedLosses(buildModel(cluster.snapshot(), new Map())).map(({ machine }) => machine);
+    obsoleteLossRecords(buildModel(cluster.snapshot(), new Map())).map(({ machine }) => machine);
   cluster.lose('m1').accept('m1').accept('m9');
   expect(over()).toEqual(['m9']);
   cluster.applyPlan();

@@ -1,6 +1,6 @@
 import { isHolder } from '@muster/core';
 import type { Brake, ClusterSnapshot, LeaseAge, Loss } from '@muster/core';
-import type { Absences } from '../placement/plan.ts';
+import type { AbsenceTimes } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 
 /** The brake never engages if fewer machines than this are lost. */
@@ -63,7 +63,7 @@ export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>)
 }
 
 /** Since when the brake could be released, in boot-clock ms, and the machines lost since then. */
-export interface ReleaseDelay {
+export interface BrakeReleaseDelay {
   readonly lost: ReadonlySet<string>;
   readonly since: number;
 }
@@ -73,16 +73,16 @@ export interface ReleaseDelay {
  * together come back one by one, and the last few would otherwise look like a new, smaller loss
  * whose units should fail over.
  */
-export function delayRelease(
-  before: ReleaseDelay | null,
+export function delayBrakeRelease(
+  before: BrakeReleaseDelay | null,
   { lost, now, graceMs }: { lost: ReadonlySet<string>; now: number; graceMs: number },
-): ReleaseDelay & { readonly isOver: boolean } {
+): BrakeReleaseDelay & { readonly isOver: boolean } {
   const isSame = before?.lost.size === lost.size && [...lost].every((id) => before.lost.has(id));
   const since = isSame ? before.since : now;
   return { lost, since, isOver: lost.size === 0 || now - since >= graceMs };
 }
 
-export function readBrakeInput(model: Model, absentSince: Absences): BrakeInput {
+export function readBrakeInput(model: Model, absentSince: AbsenceTimes): BrakeInput {
   const { machines, losses, brake } = model.snapshot;
   const present = machines.size + model.unreadableMachines.size;
   if (absentSince.size === 0) {
@@ -131,12 +131,12 @@ function isMovableFrom(
  * ttl. A machine that lost contact together with one whose lease has ended has used up at least two
  * thirds. A healthy machine has used up one third and the delay of an answer.
  */
-export function isOverdue({ leftSeconds, grantedSeconds }: LeaseAge): boolean {
+export function isLeaseOverdue({ leftSeconds, grantedSeconds }: LeaseAge): boolean {
   return leftSeconds < grantedSeconds / 2;
 }
 
 /** Returns the new content of the `brake` record, or null if it is unchanged. */
-export function brakeRecord(
+export function nextBrakeRecord(
   snapshot: Pick<ClusterSnapshot, 'brake' | 'losses' | 'machines'>,
   decision: BrakeDecision,
   { lost, accepted, present }: BrakeInput,
@@ -169,7 +169,7 @@ function releaseReason(
 }
 
 /** Returns the obsolete loss records: their machine is back, or has no assignments any more. */
-export function endedLosses({ snapshot, unreadableMachines, assigned }: Model): Loss[] {
+export function obsoleteLossRecords({ snapshot, unreadableMachines, assigned }: Model): Loss[] {
   const { losses, machines } = snapshot;
   return [...losses.values()].filter(
     ({ machine: id }) => machines.has(id) || (!unreadableMachines.has(id) && !assigned.has(id)),

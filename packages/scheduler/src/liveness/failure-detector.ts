@@ -1,8 +1,8 @@
 import type { Clock, Log, MachineLeases, StoreConnectivity } from '@muster/core';
 import { updateAbsences } from './absence.ts';
-import type { Absences } from '../placement/plan.ts';
-import { decideBrake, delayRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
-import type { BrakeDecision, BrakeInput, ReleaseDelay } from './brake.ts';
+import type { AbsenceTimes } from '../placement/plan.ts';
+import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
+import type { BrakeDecision, BrakeInput, BrakeReleaseDelay } from './brake.ts';
 import type { Model } from '../model/model.ts';
 import { LeaseCheck } from './lease-check.ts';
 
@@ -29,7 +29,7 @@ export interface LivenessReport {
   /** The time of the report, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed: their units may be moved. */
-  readonly absentSince: Absences;
+  readonly absentSince: AbsenceTimes;
   /** The brake's decision. Null if etcd has not been reachable for long enough to decide. */
   readonly brake: { readonly decision: BrakeDecision; readonly input: BrakeInput } | null;
   /** When to check again even if no record changes, in boot-clock ms. Null if there is no need. */
@@ -47,11 +47,11 @@ interface Observation extends Omit<LivenessReport, 'brake'> {
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #leaseCheck: LeaseCheck;
-  #absentSince: Absences = new Map();
+  #absentSince: AbsenceTimes = new Map();
   /** Failed machines for which the brake has already allowed the failover. */
   #cleared: ReadonlySet<string> = new Set();
   /** Set only while the brake is on and its release is being delayed. */
-  #releaseDelay: ReleaseDelay | null = null;
+  #releaseDelay: BrakeReleaseDelay | null = null;
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
@@ -125,12 +125,14 @@ export class FailureDetector {
     const isOn = model.snapshot.brake?.isOn === true;
     const graceMs = this.#options.machineTtlMs + absenceMarginMs;
     const releaseDelay =
-      decision === 'off' && isOn ? delayRelease(this.#releaseDelay, { lost, now, graceMs }) : null;
+      decision === 'off' && isOn
+        ? delayBrakeRelease(this.#releaseDelay, { lost, now, graceMs })
+        : null;
     this.#releaseDelay = releaseDelay;
     return releaseDelay?.isOver === false ? 'waits' : decision;
   }
 }
 
-function without(absentSince: Absences, held: ReadonlySet<string>): Absences {
+function without(absentSince: AbsenceTimes, held: ReadonlySet<string>): AbsenceTimes {
   return new Map([...absentSince].filter(([machine]) => !held.has(machine)));
 }

@@ -1,7 +1,7 @@
 import type { LeaseAge } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import fc from 'fast-check';
-import { decideBrake, isOverdue } from './brake.ts';
+import { decideBrake, isLeaseOverdue } from './brake.ts';
 import { LeaseCheck } from './lease-check.ts';
 
 const others = Array.from({ length: 999 }, (_, i) => String(i));
@@ -43,7 +43,7 @@ test('the brake decides as if all leases were read each time', async () => {
       const { clock, ageOf, check } = setUp(cut, ttl);
       for (const ms of pauses) {
         await clock.advance(ms);
-        const overdue = new Set(others.filter((machine) => isOverdue(ageOf(machine))));
+        const overdue = new Set(others.filter((machine) => isLeaseOverdue(ageOf(machine))));
         expect(decideBrake(input, await check.suspects(input))).toBe(decideBrake(input, overdue));
       }
     },

@@ -1,5 +1,5 @@
 import type { Clock, LeaseAge, Log, MachineLeases } from '@muster/core';
-import { decideBrake, isOverdue } from './brake.ts';
+import { decideBrake, isLeaseOverdue } from './brake.ts';
 import type { BrakeInput } from './brake.ts';
 
 interface LeaseCheckOptions {
@@ -61,7 +61,7 @@ export class LeaseCheck {
     const now = this.#options.clock.monotonic();
     for (const [machine, age] of this.#ages) {
       const leftSeconds = Math.floor(age.leftSeconds - (now - age.askedAt) / 1000);
-      if (isOverdue({ ...age, leftSeconds })) this.#ages.delete(machine);
+      if (isLeaseOverdue({ ...age, leftSeconds })) this.#ages.delete(machine);
     }
   }
 
@@ -74,7 +74,7 @@ export class LeaseCheck {
       const age = ages.get(machine);
       if (age === undefined) this.#ages.delete(machine);
       else this.#ages.set(machine, { ...age, askedAt });
-      if (age === undefined || isOverdue(age)) overdue.push(machine);
+      if (age === undefined || isLeaseOverdue(age)) overdue.push(machine);
     }
     return overdue;
   }

@@ -1,9 +1,9 @@
 import { isDown, isServing, reachablePorts, storedFacts } from '@muster/core';
 import type { Address, Assignment, ClusterSnapshot, UnitState } from '@muster/core';
 import { autoPort, hasLapsed, routeKey } from '@muster/core/routes';
-import { presentState } from '../hosts/unit-status.ts';
+import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
-import { specOn } from './rolling-units.ts';
+import { assignedSpecOn } from './rolling-units.ts';
 
 export type AddressContent = Omit<Address, 'modRevision'>;
 
@@ -17,8 +17,8 @@ export function addressOf(
 ): AddressContent | null {
   const present = model.snapshot.machines.get(machine);
   if (present?.address == null) return null;
-  const state = presentState(model, unit, machine);
-  const spec = specOn(model, unit, machine);
+  const state = reportedState(model, unit, machine);
+  const spec = assignedSpecOn(model, unit, machine);
   const assigned = spec?.ports && { ports: spec.ports, routes: spec.requirements.routes };
   const runsOther = state !== null && state.hash !== spec?.hash && !isDown(state);
   const offer = runsOther ? runningOffer(model.snapshot, state, assigned) : assigned;
@@ -28,7 +28,7 @@ export function addressOf(
   const stored = model.snapshot.addresses.get(unit)?.get(machine);
   const isUnchecked = state?.check?.isOutdated === true || hasLapsed(state);
   const checked = stored !== undefined && isUnchecked ? withPortsOf(stored, offer) : offer;
-  return { unit, machine, ip, hostname, ...reachOf(checked, state, isStopping) };
+  return { unit, machine, ip, hostname, ...reachabilityOf(checked, state, isStopping) };
 }
 
 /** A change of `Ports=` restarts nothing, so the stored ports stay until the check passes. */
@@ -66,7 +66,7 @@ function needsPort({ ports, routes = [] }: Offer): boolean {
 }
 
 /** Resolves automatic ports from the copy's state, and derives whether it is up or failing. */
-export function reachOf(
+export function reachabilityOf(
   offer: Offer,
   state: UnitState | null,
   isStopping: boolean,
@@ -86,7 +86,7 @@ export function reachOf(
 }
 
 /** Whether the copy is up, but its address record does not say so yet. */
-export function isUnlisted(model: Model, name: string, machine: string): boolean {
+export function isAddressUnpublished(model: Model, name: string, machine: string): boolean {
   const { assignments, addresses } = model.snapshot;
   const copy = assignments.get(name)?.get(machine);
   if (copy?.role !== 'holder' || addresses.get(name)?.get(machine)?.isUp === true) return false;

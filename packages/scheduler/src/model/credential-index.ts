@@ -73,7 +73,7 @@ export function latestCredentialRevision(contents: Contents, copy: Copy): Revisi
 }
 
 /** Returns the revision of the latest change to the unit or its credentials, or 0 if it is gone. */
-export function changeRevision(contents: Contents, name: string): Revision {
+export function latestChangeRevision(contents: Contents, name: string): Revision {
   const unit = contents.snapshot.units.get(name);
   if (unit === undefined) return 0;
   return Math.max(

@@ -1,8 +1,8 @@
 import { compileGlob, metadataValue, templateOf } from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, HostChanges } from '../hosts/host.ts';
-import { GlobIndex, startOf } from '../collections/glob-index.ts';
+import type { Host, HostChangeListener } from '../hosts/host.ts';
+import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
 import type { HostIndex } from './host-index.ts';
 
 /** How many units of one group each host has. */
@@ -79,7 +79,7 @@ const maxPatterns = 4096;
  * a template, or all units that match some patterns. It is counted when it is first needed. From
  * then on `unitAdded` and `unitRemoved` keep it up to date.
  */
-export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved'> {
+export class GroupCounts implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
   readonly #hosts: ReadonlyMap<string, Host>;
   readonly #placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>;
   /** The counts for each template. Null until they are first needed. */
@@ -124,7 +124,7 @@ export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved
     const names = new Set<string>();
     for (const item of globs) {
       this.#index.add(item);
-      for (const name of this.#placed.namesWith(startOf(item.glob))) {
+      for (const name of this.#placed.namesWith(literalPrefixOf(item.glob))) {
         if (item.glob.matches(name)) names.add(name);
       }
     }

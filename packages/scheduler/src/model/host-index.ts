@@ -2,10 +2,10 @@ import type { Refusal } from '@muster/core';
 import { metadataValue } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, HostChanges } from '../hosts/host.ts';
+import type { Host, HostChangeListener } from '../hosts/host.ts';
 import { ConflictIndex } from '../constraints/conflict-index.ts';
-import { LoadOrder } from '../hosts/load-order.ts';
-import { NameList } from '../collections/name-list.ts';
+import { HostsByLoad } from '../hosts/hosts-by-load.ts';
+import { NamePrefixIndex } from '../collections/name-prefix-index.ts';
 import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -20,18 +20,18 @@ const maxKinds = 1024;
  * which hosts are the least loaded, and where a unit would have a conflict. Hosts notify the index
  * of their changes, and it can undo those: see `tentatively`.
  */
-export class HostIndex implements HostChanges {
+export class HostIndex implements HostChangeListener {
   readonly conflicts = new ConflictIndex(
     (name) => this.hostsOf(name),
     (start) => this.namesWith(start),
   );
   #schedulable: readonly Host[] = [];
   #hostCount = 0;
-  #order = new LoadOrder([], () => 0);
+  #order = new HostsByLoad([], () => 0);
   readonly #capacity = new CapacityIndex();
   readonly #hostsByUnit = new Map<string, Set<Host>>();
   /** A prefix index of the keys of `#hostsByUnit`. Null until it is first needed. */
-  #names: NameList | null = null;
+  #names: NamePrefixIndex | null = null;
   /** For each `machineKey`, a 1 at the rank of each suitable host. Empty if no host suits. */
   readonly #suitable = new Map<string, Uint8Array>();
   /** Caches the results of `machineMismatches`, for each `machineKey`. */
@@ -59,7 +59,7 @@ export class HostIndex implements HostChanges {
   ): void {
     this.#schedulable = schedulable;
     this.#hostCount = hostCount;
-    this.#order = new LoadOrder(schedulable, loadOf);
+    this.#order = new HostsByLoad(schedulable, loadOf);
     this.#capacity.setSchedulable(schedulable);
     this.#suitable.clear();
     this.#mismatches.clear();
@@ -83,7 +83,9 @@ export class HostIndex implements HostChanges {
   /** Names of placed units with this prefix. Some may not be placed any more. */
   namesWith(start: string): Iterable<string> {
     const hostsByUnit = this.#hostsByUnit;
-    this.#names ??= new NameList(hostsByUnit.keys(), { exists: (name) => hostsByUnit.has(name) });
+    this.#names ??= new NamePrefixIndex(hostsByUnit.keys(), {
+      exists: (name) => hostsByUnit.has(name),
+    });
     return this.#names.startingWith(start);
   }
 
@@ -267,7 +269,7 @@ export class HostIndex implements HostChanges {
     this.#undo?.push(undo);
   }
 
-  get isTrial(): boolean {
+  get isTentative(): boolean {
     return this.#undo !== null;
   }
 }

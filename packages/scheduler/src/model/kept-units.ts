@@ -8,15 +8,16 @@ import type { KeptCopy } from '@muster/core/recovery';
  * Returns why plans leave a unit untouched: since a restore, a machine runs it differently from the
  * cluster's record. Null otherwise, and also if another present machine holds the unit.
  */
-export function keptReason(snapshot: ClusterSnapshot, name: string): string | null {
+export function keptSinceRestoreReason(snapshot: ClusterSnapshot, name: string): string | null {
   const copy = lastLaunched(snapshot, name);
   if (copy === null || keptDifference(snapshot, copy) === null) return null;
-  if (isOverruled(snapshot, copy) || otherHolder(snapshot, copy) !== undefined) return null;
+  if (isKeptCopyOverruled(snapshot, copy) || holderElsewhere(snapshot, copy) !== undefined)
+    return null;
   return `it is kept on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
 }
 
 /** Whether a user has changed or released the unit since the restore, so that its record wins. */
-export function isOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
+export function isKeptCopyOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   if (isReleased(snapshot, copy)) return true;
   const unit = snapshot.units.get(copy.unit);
   // The end of the hold withdrew the assignments of units destroyed before the backup.
@@ -31,7 +32,7 @@ export function isOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): boolean 
 }
 
 /** Returns the unit's holder assignment on a present machine other than that of the kept copy. */
-export function otherHolder(
+export function holderElsewhere(
   { assignments, machines }: ClusterSnapshot,
   { unit, machine }: KeptCopy,
 ): Assignment | undefined {

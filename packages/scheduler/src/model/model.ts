@@ -17,7 +17,7 @@ export interface Model extends ConstraintContext {
   readonly schedulable: readonly Host[];
   readonly index: HostIndex;
   /**
-   * Maps units with an unreadable record or file, or with a `keptReason`, to the problem. Plans
+   * Maps units with an unreadable record or file, or with a `keptSinceRestoreReason`, to the problem. Plans
    * leave these units untouched.
    */
   readonly unreadableUnits: ReadonlyMap<string, string>;

@@ -14,7 +14,7 @@ import {
   templateOf,
 } from '@muster/core';
 import { readMark } from '@muster/core/confinement';
-import { machineKeyOf } from '../constraints/machine.ts';
+import { machineRequirementsKey } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
 /** Specs by unit name, so that a plan parses only files that have changed. */
@@ -70,7 +70,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
     const { requirements, problems, disregarded } = read;
     const problem = problems.find((each) => !disregarded.includes(each));
     if (problem !== undefined) return problem;
-    const machineKey = machineKeyOf(requirements);
+    const machineKey = machineRequirementsKey(requirements);
     const ports = reachablePorts(unit.name, requirements.resources);
     // A template never runs, so it has no data and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);

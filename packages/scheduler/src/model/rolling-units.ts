@@ -16,7 +16,7 @@ import { readUnitSpec } from './read-unit-spec.ts';
  * Returns the unit with the hash of the file that its copies have now. During a rolling change,
  * that is the old file as long as any copy waits for its turn.
  */
-export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
+export function withAssignedFile(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
   if (copies.length === 0 && failureOfNewFile(records, unit) !== null)
@@ -32,17 +32,17 @@ export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
  * Applies a new `Sticky=yes` before the unit's turn. Otherwise a failover or a drain could start
  * the unit without data on another machine, which would then become its home.
  */
-export function withStickyOf(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
+export function withPendingSticky(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
   const { isSticky, isGlobal } = present.requirements;
   if (next?.requirements.isSticky !== true || isSticky || isGlobal) return present;
   return { ...present, requirements: { ...present.requirements, isSticky: true } };
 }
 
 /** Whether the unit, or one of its copies, waits for its turn in a rolling change. */
-export function isAnyWaiting(unit: Unit, records: ClusterSnapshot): boolean {
+export function hasCopyAwaitingTurn(unit: Unit, records: ClusterSnapshot): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;
   const copies = copiesOf(unit, records);
-  if (copies.length === 0) return presentContent(unit, records).hash !== unit.hash;
+  if (copies.length === 0) return withAssignedFile(unit, records).hash !== unit.hash;
   return copies.some((assignment) => waitsForTurn(unit, assignment));
 }
 
@@ -66,7 +66,7 @@ function copiesOf(
  * Returns the new spec that a move would give the unit in a rolling change. Undefined if there is
  * none, if the change has failed, or if a newer project revision is about to replace it.
  */
-export function renewalOf(
+export function pendingSpecForMove(
   { snapshot, pending }: Pick<Model, 'snapshot' | 'pending'>,
   name: string,
 ): UnitSpec | undefined {
@@ -77,7 +77,7 @@ export function renewalOf(
 }
 
 /** Returns the spec of the file that is assigned to this machine, which may be an older one. */
-export function specOn(
+export function assignedSpecOn(
   { snapshot, specs, pending }: Pick<Model, 'snapshot' | 'specs' | 'pending'>,
   name: string,
   machine: string,
@@ -91,7 +91,7 @@ export function specOn(
   return typeof read === 'string' ? undefined : read;
 }
 
-export function textNeedsRestart(before: string, after: string): boolean {
+export function fileChangeNeedsRestart(before: string, after: string): boolean {
   const [older, newer] = [parseIfValid(before), parseIfValid(after)];
   return older === null || newer === null || needsRestart(older, newer);
 }

@@ -1,10 +1,10 @@
 import type { Machine, RebootTask } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import { unitObstacle } from '../reboots/staying-units.ts';
+import { unitRebootBlocker } from '../reboots/staying-units.ts';
 import { checked } from '../testing/checked-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
-import { obstacleToMoves } from './rebalance.ts';
+import { rebalanceBlocker } from './rebalance.ts';
 
 const [web, proxy] = ['web.service', 'proxy.service'];
 const shop = 'Ports=auto\nRoute=shop.test';
@@ -27,8 +27,8 @@ function reboot({ cluster }: RoutedCluster, machine: string, state: RebootTask['
   cluster.maintenance.set(machine, { machine, task: task(state), modRevision: cluster.revision++ });
 }
 
-const rebootObstacle = (c: RoutedCluster) =>
-  unitObstacle(modelOf(c), { id: 'm1', task: task('draining') });
+const rebootBlocker = (c: RoutedCluster) =>
+  unitRebootBlocker(modelOf(c), { id: 'm1', task: task('draining') });
 
 test.each<[Partial<Machine>, string]>([
   [{ haproxy: undefined }, 'has no HAProxy: install'],
@@ -67,8 +67,8 @@ describe('while musterd is stopped on an entry machine', () => {
 
     test('holds up a reboot and a rebalance', () => {
       const c = frozen(`${shop}\n${more}`);
-      expect(rebootObstacle(c)).toContain(why);
-      expect(obstacleToMoves(modelOf(c))).toContain(why);
+      expect(rebootBlocker(c)).toContain(why);
+      expect(rebalanceBlocker(modelOf(c))).toContain(why);
     });
   });
 
@@ -95,7 +95,7 @@ test.each([
 test('the only proxy is changed and rebooted', () => {
   const c = new RoutedCluster(1).run([proxy], checked('v1', entry));
   c.roll([proxy], checked('v2', entry)).finish();
-  expect([c.versions(), rebootObstacle(c)]).toEqual([['v2'], null]);
+  expect([c.versions(), rebootBlocker(c)]).toEqual([['v2'], null]);
 });
 
 test.each([
@@ -103,13 +103,13 @@ test.each([
   [2, 'MaxUnavailable=100%'],
 ])('of %i entry machines with "%s", none goes down while another reboots', (machines, more) => {
   const c = new RoutedCluster(machines).run([proxy], checked('v1', `${entry}\n${more}`));
-  expect(rebootObstacle(c)).toBeNull();
+  expect(rebootBlocker(c)).toBeNull();
   reboot(c, 'm2', 'checking');
-  expect(rebootObstacle(c)).toContain('m2 is being rebooted');
+  expect(rebootBlocker(c)).toContain('m2 is being rebooted');
   reboot(c, 'm2', 'rebooting');
   c.cluster.lose('m2');
   c.setKey();
   c.roll([proxy]).finish();
-  expect(rebootObstacle(c)).toContain('m2 is being rebooted');
+  expect(rebootBlocker(c)).toContain('m2 is being rebooted');
   expect(c.started).toEqual([]);
 });

@@ -1,11 +1,11 @@
 import { isDown, isHolder, isServing } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isRunning, presentState } from '../hosts/unit-status.ts';
+import { isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Returns a message if a proxy runs where musterd is stopped, so that its routes are frozen. */
-export function frozenProxy(model: Model): string | null {
+export function frozenProxyReason(model: Model): string | null {
   const { hosts, schedulable, snapshot } = model;
   if (snapshot.routes.size === 0 || schedulable.length === hosts.size) return null;
   const frozen = [...hosts.values()].filter(
@@ -14,7 +14,7 @@ export function frozenProxy(model: Model): string | null {
       snapshot.machines.get(host.id)?.isShuttingDown !== true &&
       [...host.placed.values()].some(
         ({ name, requirements }) =>
-          requirements.proxy !== undefined && !isDown(presentState(model, name, host.id)),
+          requirements.proxy !== undefined && !isDown(reportedState(model, name, host.id)),
       ),
   );
   const [first] = frozen.map(({ id }) => id).sort();
@@ -23,9 +23,11 @@ export function frozenProxy(model: Model): string | null {
 }
 
 /** Returns why stopping this copy now would fail requests to its routes, or else null. */
-export function routedCopyRefusal(model: Model, name: string, machine: string): string | null {
+export function routedCopyStopBlocker(model: Model, name: string, machine: string): string | null {
   const isRouted = model.snapshot.addresses.get(name)?.get(machine)?.routes !== undefined;
-  return isRouted && isServing(presentState(model, name, machine)) ? frozenProxy(model) : null;
+  return isRouted && isServing(reportedState(model, name, machine))
+    ? frozenProxyReason(model)
+    : null;
 }
 
 /**
@@ -33,7 +35,7 @@ export function routedCopyRefusal(model: Model, name: string, machine: string): 
  * last of several copies stays up regardless of `MaxUnavailable=`.
  * @param isStopping - whether the copy on a machine counts as down although it may be up
  */
-export function proxyCopyRefusal(
+export function proxyStopBlocker(
   model: Model,
   { name, requirements }: UnitSpec,
   machine: string,

@@ -2,9 +2,9 @@ import { activityOf, isActive, isServing, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, hasFailedOn, holderOf, presentState } from '../hosts/unit-status.ts';
+import { hasFailedOn, holderOf, reportedState, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import type { DownBudget } from './down-budget.ts';
+import type { DisruptionBudget } from './disruption-budget.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
 
 /** Units on one machine that have to move together because of `MachineOf=`, sorted by name. */
@@ -14,7 +14,7 @@ export type MoveGroup = readonly [UnitSpec, ...UnitSpec[]];
  * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not. Null
  * if a rebalance may not move one of them now.
  */
-export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
+export function rebalanceGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
   const names = new Set([unit.name]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
@@ -36,12 +36,12 @@ export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup
  * Whether `MaxUnavailable=` lets a rebalance move the group now. It limits only `stop-first` moves.
  * @param budget - should be shared between groups, because it counts each template only once
  */
-export function mayMoveNow(
+export function mayRebalanceNow(
   model: Pick<Model, 'snapshot'>,
   group: MoveGroup,
-  budget: Pick<DownBudget, 'refusal'>,
+  budget: Pick<DisruptionBudget, 'refusal'>,
 ): boolean {
-  if (orderFor(group) === 'successor-first') return true;
+  if (moveOrderFor(group) === 'successor-first') return true;
   return group.every((unit) => {
     const isLaunched = model.snapshot.units.get(unit.name)?.desiredState === 'launched';
     return !isLaunched || budget.refusal(unit) === null;
@@ -61,7 +61,7 @@ function mayBeMoved(model: Model, name: string): boolean {
   const machine = holderOf(snapshot, name)?.machine;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
   if (machine === undefined || reporting.some((each) => each !== machine)) return false;
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   if (state === null || hasFailedOn(model, name, machine)) return false;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
   const activity = activityOf(state);
@@ -72,7 +72,7 @@ function mayBeMoved(model: Model, name: string): boolean {
  * Chooses whether the new copy starts before the old one stops. Only services without
  * `OnPartition=stop` and `Sticky=yes` may run twice for a moment.
  */
-export function orderFor(group: MoveGroup): MoveOrder {
+export function moveOrderFor(group: MoveGroup): MoveOrder {
   const mayOverlap = group.every(({ name, requirements }) => {
     const { onPartition, isSticky } = requirements;
     return parseUnitName(name).type === 'service' && onPartition === 'keep' && !isSticky;
@@ -81,7 +81,7 @@ export function orderFor(group: MoveGroup): MoveOrder {
 }
 
 /** Returns the fields of a new move that record its units' revisions, and which units are down. */
-export function startOfMove(
+export function initialMoveFields(
   model: Model,
   { units, from }: Pick<PlannedMove, 'units' | 'from'>,
 ): Pick<RequestedMove, 'revisions' | 'down'> {
@@ -89,7 +89,7 @@ export function startOfMove(
   const revisions = units.map((unit) => copyOf(unit)?.modRevision ?? 0);
   // A unit that an earlier attempt took down does not count as down: it still has to come up.
   const down = units.filter(
-    (unit) => !isActive(presentState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
+    (unit) => !isActive(reportedState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
   );
   return down.length === 0 ? { revisions } : { revisions, down };
 }

@@ -7,30 +7,35 @@ import {
   readPeer,
 } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
-import { DownBudget } from './down-budget.ts';
-import type { BudgetRefusal } from './down-budget.ts';
-import { isProven } from '../placement/arrivals.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
+import type { BudgetRefusal } from './disruption-budget.ts';
+import { isAvailable } from '../placement/availability.ts';
 import { evict } from '../placement/plan-state.ts';
-import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
+import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import { addUnit, isSchedulable, removeUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import {
-  checkStatusOn,
   failureVerb,
-  hasArrived,
   hasFailedOn,
-  presentState,
+  hasReachedDesiredState,
+  healthStatusOn,
+  reportedState,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { renewalOf, specOn } from '../model/rolling-units.ts';
+import { assignedSpecOn, pendingSpecForMove } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
-import { withStage } from './move-slots.ts';
-import { isCalledOff, keepSuccessors, mayPassSoon, prepareSuccessors } from './successors.ts';
-import { nextPause, triggeredJobs } from './triggered-jobs.ts';
+import { withWarmUpStage } from './move-slots.ts';
+import {
+  isMoveCanceled,
+  keepSuccessors,
+  mayBecomeHealthySoon,
+  prepareSuccessors,
+} from './successors.ts';
+import { nextJobPauseStep, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
-import { changeRevision } from '../model/credential-index.ts';
+import { latestChangeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
 /** Advances the stored moves by one step. It has to run before their units are placed. */
@@ -43,14 +48,14 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
       ? move.units.filter((unit, i) => stepOf(model, move, { unit, i }) !== 'waits')
       : [],
   );
-  const budget = new DownBudget(model, new Set(stopped));
+  const budget = new DisruptionBudget(model, new Set(stopped));
   const continued = <Move extends StartedMove>(move: Move): MoveState<Move> => {
     const progress = continueMove(plan, move, budget);
     keepSuccessors(plan, move, progress);
     return { move, progress };
   };
   const moves = rebalance.map(continued);
-  return { moves, requestedMoves: requested.map((move) => withStage(plan, continued(move))) };
+  return { moves, requestedMoves: requested.map((move) => withWarmUpStage(plan, continued(move))) };
 }
 
 /**
@@ -64,11 +69,11 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
  */
 type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 
-function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): MoveProgress {
+function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudget): MoveProgress {
   const { model } = plan;
   const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, { unit, i })]));
   for (const [unit, step] of steps)
-    if (step === 'failed' && mayPassSoon(plan, unit, move)) steps.set(unit, 'arrives');
+    if (step === 'failed' && mayBecomeHealthySoon(plan, unit, move)) steps.set(unit, 'arrives');
   const at = (...wanted: readonly Step[]): string[] => {
     return move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
   };
@@ -76,11 +81,12 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   if (isRolling(move)) {
     const hasBegun = at('waits').length < move.units.length;
     const isNeeded = move.units.some(
-      (unit) => renewalOf(model, unit) !== undefined || model.credentials.outdated.has(unit),
+      (unit) =>
+        pendingSpecForMove(model, unit) !== undefined || model.credentials.outdated.has(unit),
     );
-    if (!hasBegun && !(isNeeded && isForPresentChange(model, move))) return { type: 'void' };
+    if (!hasBegun && !(isNeeded && isMoveForLatestChange(model, move))) return { type: 'void' };
     for (const unit of at('waits', 'leaves')) {
-      const next = renewalOf(model, unit);
+      const next = pendingSpecForMove(model, unit);
       if (next !== undefined) plan.renewing.set(unit, next);
     }
   }
@@ -104,8 +110,8 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
-  // Use `filter`, not `some`: the first call of `isProven` for each unit starts its timer.
-  if (active.filter((unit) => !isProven(plan, unit, move.to)).length === 0) {
+  // Use `filter`, not `some`: the first call of `isAvailable` for each unit starts its timer.
+  if (active.filter((unit) => !isAvailable(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
   }
   for (const unit of active) plan.retainedCopies.add(unit);
@@ -114,8 +120,8 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
 
 /** Describes a failure with the health check's result, since the copy's state will be deleted. */
 function failurePhrase(model: Model, unit: string, machine: string): string {
-  const state = presentState(model, unit, machine);
-  const isUnhealthy = state !== null && checkStatusOn(model, unit, machine) === 'failing';
+  const state = reportedState(model, unit, machine);
+  const isUnhealthy = state !== null && healthStatusOn(model, unit, machine) === 'failing';
   const why = isUnhealthy ? `: ${failedChangePhrase(state)}` : '';
   return `${unit} ${failureVerb(model, unit, machine)} on ${machine}${why}`;
 }
@@ -131,7 +137,7 @@ function tryToBegin(
     names,
     isUntouched,
     budget,
-  }: { names: readonly string[]; isUntouched: boolean; budget: DownBudget },
+  }: { names: readonly string[]; isUntouched: boolean; budget: DisruptionBudget },
 ): MoveProgress | null {
   const { model } = plan;
   const unpaused = names.filter(
@@ -147,12 +153,12 @@ function tryToBegin(
   if (route === null) return null;
   const jobs = jobsOfMove(model, move);
   if (jobs.refusal !== null) return null;
-  const pause = nextPause(model, jobs);
+  const pause = nextJobPauseStep(model, jobs);
   if (pause.waitsFor === null) {
     begin(plan, move, route);
     return { type: 'begins' };
   }
-  if (isUntouched && (isCalledOff(model, move) || hasLostItsDrain(model, move))) return null;
+  if (isUntouched && (isMoveCanceled(model, move) || hasLostItsDrain(model, move))) return null;
   for (const { unit, machine } of pause.copies) plan.paused.add(copyKey(unit, machine));
   return { type: 'moves' };
 }
@@ -172,7 +178,7 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
   const { from, to, revisions, units } = move;
   const { snapshot, specs, unreadableUnits } = model;
   if (!isWanted(model, unit) || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
-  const assignments = presentAssignments(model, unit);
+  const assignments = liveAssignments(model, unit);
   const holder = assignments.find(isHolder);
   if (holder === undefined) return mayHaveLostItsPeer(model, unit, units) ? 'gone' : 'leaves';
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
@@ -182,7 +188,7 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
   if (hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
-  return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';
+  return isAlone && hasReachedDesiredState(model, unit, to) ? 'there' : 'arrives';
 }
 
 /** A stored failure counts even if systemd has started the copy again. */
@@ -212,7 +218,7 @@ function isExempt({ model }: PlanState, move: StartedMove): boolean {
 function stopRefusal(
   { model }: PlanState,
   names: readonly string[],
-  { move, budget }: { readonly move: StartedMove; readonly budget: DownBudget },
+  { move, budget }: { readonly move: StartedMove; readonly budget: DisruptionBudget },
 ): BudgetRefusal | null {
   if (move.order === 'successor-first') return null;
   const launched = names.filter(
@@ -243,7 +249,7 @@ function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): 
   const units = names.flatMap((name) => from.placed.get(name) ?? []);
   if (
     units.length < names.length ||
-    units.some(({ name }) => presentAssignments(plan.model, name).length !== 1)
+    units.some(({ name }) => liveAssignments(plan.model, name).length !== 1)
   )
     return null;
   const arriving = units.map((unit) => plan.renewing.get(unit.name) ?? unit);
@@ -271,9 +277,9 @@ function isRolling(move: StartedMove): move is RequestedMove {
 }
 
 /** Whether the move belongs to the units' latest rolling change, not to a superseded one. */
-export function isForPresentChange(model: Model, { asker, units }: RequestedMove): boolean {
+export function isMoveForLatestChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
-  return units.some((unit) => changeRevision(model, unit) === asker.unitRevision);
+  return units.some((unit) => latestChangeRevision(model, unit) === asker.unitRevision);
 }
 
 function isWanted({ snapshot }: Model, name: string): boolean {
@@ -300,7 +306,7 @@ function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]
 }
 
 /** Returns the unit's assignments without successors and released copies on absent machines. */
-export function presentAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
+export function liveAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return stored.filter(
     ({ role, machine }) => role === 'holder' || (role === 'released' && hosts.has(machine)),
@@ -362,10 +368,10 @@ function revertMove(
   const [origin, target] = [hosts.get(from), hosts.get(to)];
   const areUp = names.every((name) => {
     const isReleased = snapshot.assignments.get(name)?.get(from)?.role === 'released';
-    return isReleased && isActive(presentState(plan.model, name, from));
+    return isReleased && isActive(reportedState(plan.model, name, from));
   });
   if (!isSchedulable(origin) || target === undefined || !areUp) return false;
-  const units = names.flatMap((name) => specOn(plan.model, name, from) ?? []);
+  const units = names.flatMap((name) => assignedSpecOn(plan.model, name, from) ?? []);
   for (const { name } of units) removeUnit(target, name);
   const refused = groupRejectionReason(plan, units, origin);
   if (refused !== null) {

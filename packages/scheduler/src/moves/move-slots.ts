@@ -1,8 +1,8 @@
 import { defaultAvailability, maxMoves } from '@muster/core';
 import type { RequestedMove } from '@muster/core';
-import { hasArrived } from '../hosts/unit-status.ts';
-import { isUnlisted } from '../model/copy-address.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { hasReachedDesiredState } from '../hosts/unit-status.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import type { MoveStage, MoveState } from '../placement/plan.ts';
 
@@ -10,17 +10,22 @@ import type { MoveStage, MoveState } from '../placement/plan.ts';
 const maxMovingUnits = 250;
 
 /** Adds the warm-up stage to a drain's move whose new copies are up beside the old ones. */
-export function withStage(
+export function withWarmUpStage(
   { model, upTimer }: PlanState,
   state: MoveState<RequestedMove>,
 ): MoveState<RequestedMove> {
   const { asker, order, units, to } = state.move;
   if (asker.type !== 'drain' || order !== 'successor-first' || state.progress.type !== 'moves')
     return state;
-  if (!units.every((unit) => hasArrived(model, unit, to) && !isUnlisted(model, unit, to)))
+  if (
+    !units.every(
+      (unit) => hasReachedDesiredState(model, unit, to) && !isAddressUnpublished(model, unit, to),
+    )
+  )
     return state;
   const areWarm = units.map((unit) => {
-    const { warmUpMs } = specOn(model, unit, to)?.requirements.availability ?? defaultAvailability;
+    const { warmUpMs } =
+      assignedSpecOn(model, unit, to)?.requirements.availability ?? defaultAvailability;
     return upTimer.hasLasted(model.snapshot, { unit, machine: to }, warmUpMs);
   });
   return { ...state, stage: areWarm.includes(false) ? 'warming' : 'warm' };

@@ -3,20 +3,25 @@ import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
-import { depart, groupOf, groupsOn, renewedGroupOf } from './departure.ts';
-import type { Departure } from './departure.ts';
-import { DownBudget } from './down-budget.ts';
+import {
+  affinityGroupOf,
+  affinityGroupsOn,
+  decideMove,
+  updatedAffinityGroupOf,
+} from './decide-move.ts';
+import type { MoveDecision } from './decide-move.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
 import type { MoveGroup } from './move-group.ts';
-import { isForPresentChange, presentAssignments } from './move-progress.ts';
+import { isMoveForLatestChange, liveAssignments } from './move-progress.ts';
 import { MoveSlots } from './move-slots.ts';
-import { changeRevision } from '../model/credential-index.ts';
-import { startOfMove } from './move-group.ts';
+import { latestChangeRevision } from '../model/credential-index.ts';
+import { initialMoveFields } from './move-group.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { unitsStoppedBy } from '../model/stored-moves.ts';
 import { hostOfHolder } from '../hosts/unit-status.ts';
 
 /** Records that have to be written before the plan. */
-export interface MoverStep {
+export interface MoveRecordWrites {
   /** The new content of the `moves` record. Null if it is unchanged. */
   readonly moves: readonly RequestedMove[] | null;
   /** The maintenance records that have changed. */
@@ -35,21 +40,21 @@ const maxAttempts = 3;
  * @param plan - made from that model
  * @param at - ms since the epoch
  */
-export function nextMoves(model: Model, plan: MadePlan, at: number): MoverStep {
+export function planNextMoves(model: Model, plan: MadePlan, at: number): MoveRecordWrites {
   const { snapshot, index } = model;
   const isIdle = snapshot.moves === null && plan.rolling.toMove.length === 0;
   if (isIdle && !hasDraining(snapshot.maintenance.values())) return nothing;
   return index.tentatively(() => new Mover(model, plan, at).step());
 }
 
-const nothing: MoverStep = { moves: null, maintenance: [] };
+const nothing: MoveRecordWrites = { moves: null, maintenance: [] };
 
 function hasDraining(records: Iterable<Maintenance>): boolean {
   for (const { task } of records) if (task?.state === 'draining') return true;
   return false;
 }
 
-/** Holds the working state of one call of `nextMoves`. */
+/** Holds the working state of one call of `planNextMoves`. */
 class Mover {
   readonly #model: Model;
   readonly #plan: MadePlan;
@@ -57,7 +62,7 @@ class Mover {
   readonly #moves: RequestedMove[] = [];
   /** Units that are already moving or changing, and so cannot join a new move. */
   readonly #busy: Set<string>;
-  readonly #budget: DownBudget;
+  readonly #budget: DisruptionBudget;
   readonly #slots = new MoveSlots();
   /** For each drained machine, the units that failed on all targets, with the reason. */
   readonly #failed = new Map<string, Map<string, string>>();
@@ -75,7 +80,7 @@ class Mover {
       ...underWay.flatMap(({ units }) => units),
     ]);
 
-    this.#budget = new DownBudget(
+    this.#budget = new DisruptionBudget(
       model,
       new Set([
         ...unitsStoppedBy(underWay),
@@ -85,7 +90,7 @@ class Mover {
     );
   }
 
-  step(): MoverStep {
+  step(): MoveRecordWrites {
     const { snapshot } = this.#model;
     for (const move of snapshot.moves?.moves ?? []) if (this.#isKept(move)) this.#moves.push(move);
     for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
@@ -103,7 +108,7 @@ class Mover {
 
   /** Whether to keep a failed move of a rolling change. It stays until the unit changes again. */
   #isKept(move: RequestedMove): boolean {
-    return move.isOver === true && isForPresentChange(this.#model, move);
+    return move.isOver === true && isMoveForLatestChange(this.#model, move);
   }
 
   /** Keeps a move that is in progress, and retries a failed one on another machine. */
@@ -118,7 +123,7 @@ class Mover {
       return;
     }
     // Do not retry for a superseded rolling change: the newer one may need no move at all.
-    const isOutdated = move.asker.type === 'rolling' && !isForPresentChange(this.#model, move);
+    const isOutdated = move.asker.type === 'rolling' && !isMoveForLatestChange(this.#model, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
 
@@ -142,7 +147,7 @@ class Mover {
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
       !isFinal && failedOn.length < maxAttempts
-        ? depart(this.#model, group, from, {
+        ? decideMove(this.#model, group, from, {
             isForced: !isRolling,
             budget: this.#budget,
             busy: this.#busy,
@@ -154,7 +159,7 @@ class Mover {
       return;
     }
     // A second assignment means that the units are not fully back on the old machine yet.
-    const isBetween = units.some((name) => presentAssignments(this.#model, name).length > 1);
+    const isBetween = units.some((name) => liveAssignments(this.#model, name).length > 1);
     if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
     this.#noteFailure(asker.machine, ended);
@@ -186,11 +191,11 @@ class Mover {
   #renew(name: string): void {
     const from = hostOfHolder(this.#model, name);
     const spec = from?.placed.get(name);
-    const unitRevision = changeRevision(this.#model, name);
+    const unitRevision = latestChangeRevision(this.#model, name);
     if (from === undefined || spec === undefined) return;
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
     if (isMoved || !this.#slots.isFree()) return;
-    const departure = depart(this.#model, this.#groupOf(spec, from, true), from, {
+    const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, {
       isForced: false,
       budget: this.#budget,
       busy: this.#busy,
@@ -203,7 +208,7 @@ class Mover {
 
   /** @param isRolling - whether the move gives the units their new files */
   #groupOf(unit: UnitSpec, host: Host, isRolling: boolean): MoveGroup {
-    return (isRolling ? renewedGroupOf : groupOf)(this.#model, unit, host);
+    return (isRolling ? updatedAffinityGroupOf : affinityGroupOf)(this.#model, unit, host);
   }
 
   /** Moves a unit back to its old machine after it failed on the one that a user chose. */
@@ -236,10 +241,10 @@ class Mover {
       if (isOver === true) return false;
       return from === machine || (asker.type === 'drain' && asker.machine === machine);
     });
-    for (const group of groupsOn(this.#model, host)) {
+    for (const group of affinityGroupsOn(this.#model, host)) {
       if (!this.#slots.isFree()) return true;
       if (group.some(({ name }) => Object.hasOwn(task.failed ?? {}, name))) continue;
-      const departure = depart(this.#model, group, host, {
+      const departure = decideMove(this.#model, group, host, {
         isForced: task.isForced === true,
         budget: this.#budget,
         busy: this.#busy,
@@ -255,7 +260,7 @@ class Mover {
   }
 
   #begin(
-    { group, to, order, isDown }: Extract<Departure, { type: 'goes' }>,
+    { group, to, order, isDown }: Extract<MoveDecision, { type: 'goes' }>,
     from: Host,
     why: Pick<RequestedMove, 'asker' | 'failedOn' | 'reason'>,
   ): void {
@@ -265,7 +270,7 @@ class Mover {
   }
 
   #add(move: Omit<RequestedMove, 'revisions'>): void {
-    this.#moves.push({ ...move, ...startOfMove(this.#model, move) });
+    this.#moves.push({ ...move, ...initialMoveFields(this.#model, move) });
     this.#slots.take(move);
     for (const unit of move.units) this.#busy.add(unit);
   }

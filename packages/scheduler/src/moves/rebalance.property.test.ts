@@ -1,9 +1,9 @@
 import type { PlannedMove } from '@muster/core';
 import fc from 'fast-check';
-import { conflictOn } from '../constraints/conflicts.ts';
+import { findUnitConflict } from '../constraints/conflicts.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import { improvements } from './rebalance.ts';
+import { findRebalanceMoves } from './rebalance.ts';
 import { isAccepted, PlannedCluster } from '../testing/planned-cluster.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
 
@@ -108,7 +108,7 @@ const mostMoves = 200;
 
 function planOf(cluster: PlannedCluster): readonly PlannedMove[] {
   const moves: PlannedMove[] = [];
-  for (const move of improvements(buildModel(cluster.snapshot(), new Map()))) {
+  for (const move of findRebalanceMoves(buildModel(cluster.snapshot(), new Map()))) {
     moves.push(move);
     if (moves.length === mostMoves)
       throw new Error(`it has no end: ${JSON.stringify(moves.slice(-9))}`);
@@ -147,7 +147,8 @@ function violations(cluster: PlannedCluster, { units: moved, to }: PlannedMove):
     const unit = model.specs.get(name);
     if (unit === undefined) return [`${name} cannot be read`];
     const missing = model.affinity.of(name).find((peer) => !host.placed.has(peer));
-    const why = machineMismatch(unit, host) ?? conflictOn(unit, host)?.reason ?? missing ?? null;
+    const why =
+      machineMismatch(unit, host) ?? findUnitConflict(unit, host)?.reason ?? missing ?? null;
     if (why !== null) wrong.push(`${name} to ${to}: ${why}`);
   }
   return wrong;

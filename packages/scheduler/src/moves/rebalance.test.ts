@@ -1,6 +1,6 @@
 import type { PlannedMove } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
-import { improvements, planRebalance } from './rebalance.ts';
+import { findRebalanceMoves, planRebalance } from './rebalance.ts';
 import { isAccepted, PlannedCluster } from '../testing/planned-cluster.ts';
 
 const G = 2 ** 30;
@@ -224,7 +224,7 @@ describe('preferences', () => {
       'b.service': 'AvoidUnits=c.service',
       'c.service': 'AvoidUnits=a.service',
     });
-    const moves = improvements(buildModel(cluster.machine('m2').snapshot(), new Map()));
+    const moves = findRebalanceMoves(buildModel(cluster.machine('m2').snapshot(), new Map()));
     const first = moves.next();
     expect(first.done === true ? null : summaryOf(first.value)).toBe('a.service: m1 > m2');
     expect(moves.next().done).toBe(true);

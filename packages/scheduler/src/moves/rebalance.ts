@@ -1,12 +1,17 @@
 import { movesUnderWay } from '@muster/core';
 import type { RebalancePlan } from '@muster/core';
-import { betterPlace, hasPreferences, move, createRebalanceState } from './better-place.ts';
-import type { RebalanceState } from './better-place.ts';
-import { DownBudget } from './down-budget.ts';
-import { frozenProxy } from './entry-machines.ts';
+import {
+  createRebalanceState,
+  findBetterHost,
+  hasPreferences,
+  simulateMove,
+} from './better-host.ts';
+import type { RebalanceState } from './better-host.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
+import { frozenProxyReason } from './entry-machines.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
-import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';
+import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
 import { loadScorer } from '../selection/score.ts';
 
@@ -17,12 +22,12 @@ type BetterMove = RebalancePlan['moves'][number];
  * them no further move is worthwhile. The hosts of the model are mutated.
  */
 export function planRebalance(model: Model): RebalancePlan {
-  const obstacle = obstacleToMoves(model);
-  return { obstacle, moves: obstacle === null ? [...improvements(model)] : [] };
+  const obstacle = rebalanceBlocker(model);
+  return { obstacle, moves: obstacle === null ? [...findRebalanceMoves(model)] : [] };
 }
 
 /** Returns why no rebalance may move units now, or null if it may. */
-export function obstacleToMoves(model: Model): string | null {
+export function rebalanceBlocker(model: Model): string | null {
   const { snapshot, absent } = model;
   for (const { machine, task } of snapshot.maintenance.values()) {
     if (task?.type === 'reboot') return `machine ${machine} is being rebooted`;
@@ -32,13 +37,13 @@ export function obstacleToMoves(model: Model): string | null {
   if (movesUnderWay(snapshot.moves).length > 0) return 'units are moved for other reasons';
   if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
   const [first, ...others] = [...absent].sort();
-  if (first === undefined) return frozenProxy(model);
+  if (first === undefined) return frozenProxyReason(model);
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
   return `machine ${first} is absent${more}`;
 }
 
 /** Yields the moves of a rebalance, and applies each to the model before finding the next. */
-export function* improvements(model: Model): Generator<BetterMove> {
+export function* findRebalanceMoves(model: Model): Generator<BetterMove> {
   const state = createRebalanceState(model);
   // Units with preferences come first, because their moves may also balance the load.
   yield* sweep(state, hasPreferences);
@@ -59,7 +64,7 @@ function* sweep(
   const { model } = state;
   // Units stay on a cordoned machine, because they could not come back.
   const open = model.schedulable.filter(({ maintenance }) => maintenance === null);
-  const budget = new DownBudget(model, new Set());
+  const budget = new DisruptionBudget(model, new Set());
   const groups = new Map(open.map((host) => [host, moveGroupsOn(model, host, budget)]));
   const loadOf = loadScorer(model.snapshot);
   for (let from = mostLoaded(groups.keys(), loadOf); from !== null;) {
@@ -70,30 +75,30 @@ function* sweep(
       continue;
     }
     const group = next.value;
-    const better = isWanted(state, group) ? betterPlace(state, group, from) : null;
+    const better = isWanted(state, group) ? findBetterHost(state, group, from) : null;
     if (better === null) continue;
     const { to, gain } = better;
-    move(state, group, { from, to });
+    simulateMove(state, group, { from, to });
     const units = group.map(({ name }) => name);
     const reason = `rebalance: ${gain}`;
-    yield { units, from: from.id, to: to.id, order: orderFor(group), reason, gain };
+    yield { units, from: from.id, to: to.id, order: moveOrderFor(group), reason, gain };
     from = mostLoaded(groups.keys(), loadOf);
   }
 }
 
 /** Yields the host's movable groups. Those that can move without downtime come first. */
-function* moveGroupsOn(model: Model, host: Host, budget: DownBudget): Generator<MoveGroup> {
+function* moveGroupsOn(model: Model, host: Host, budget: DisruptionBudget): Generator<MoveGroup> {
   const seen = new Set<string>();
   const found: MoveGroup[] = [];
   for (const name of [...host.placed.keys()].sort()) {
     const unit = host.placed.get(name);
     if (unit === undefined || seen.has(name)) continue;
-    const group = moveGroupOf(model, unit, host);
-    if (group === null || !mayMoveNow(model, group, budget)) continue;
+    const group = rebalanceGroupOf(model, unit, host);
+    if (group === null || !mayRebalanceNow(model, group, budget)) continue;
     for (const member of group) seen.add(member.name);
     found.push(group);
   }
-  const interrupts = (group: MoveGroup): number => (orderFor(group) === 'stop-first' ? 1 : 0);
+  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
   yield* found.sort((a, b) => interrupts(a) - interrupts(b));
 }
 

@@ -1,12 +1,12 @@
 import { maxMoves } from '@muster/core';
 import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
-import { isBetter, move, createRebalanceState } from './better-place.ts';
-import type { RebalanceState } from './better-place.ts';
+import { createRebalanceState, isMoveWorthwhile, simulateMove } from './better-host.ts';
+import type { RebalanceState } from './better-host.ts';
 import type { Model } from '../model/model.ts';
-import { DownBudget } from './down-budget.ts';
-import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
+import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
 import type { Plan } from '../placement/plan.ts';
-import { improvements, obstacleToMoves } from './rebalance.ts';
+import { findRebalanceMoves, rebalanceBlocker } from './rebalance.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { unitsStoppedBy } from '../model/stored-moves.ts';
 import { holderOf } from '../hosts/unit-status.ts';
@@ -49,7 +49,7 @@ export class Rebalancer {
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     const { rebalance } = model.snapshot;
     // Rebalance only if the plan has no other changes, so that their result is visible first.
-    const isQuiet = plan.changes.length === 0 && obstacleToMoves(model) === null;
+    const isQuiet = plan.changes.length === 0 && rebalanceBlocker(model) === null;
     if (rebalance === null) return this.#beginAutomatically(model, { isQuiet, ...times });
     return { step: this.#continue(model, rebalance, { plan, isQuiet }), wakeAt: null };
   }
@@ -112,7 +112,7 @@ export class Rebalancer {
   #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const known = model.index.tentatively(() => this.#takeKnown(model, count, underWay));
     if (known.length > 0) return known;
-    const found = model.index.tentatively(() => takeFirst(improvements(model), maxInAdvance));
+    const found = model.index.tentatively(() => takeFirst(findRebalanceMoves(model), maxInAdvance));
     this.#next = found.map(({ gain: _gain, ...move }) => move);
     return model.index.tentatively(() => this.#takeKnown(model, count, underWay));
   }
@@ -121,7 +121,7 @@ export class Rebalancer {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
     const state = createRebalanceState(model);
-    const budget = new DownBudget(model, new Set(unitsStoppedBy(underWay)));
+    const budget = new DisruptionBudget(model, new Set(unitsStoppedBy(underWay)));
     const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
       const next = this.#next.shift();
@@ -157,19 +157,19 @@ function stepTo(before: Rebalance, record: RebalanceRecord): RebalanceStep {
 function applyMove(
   state: RebalanceState,
   { units, from: source, to: target }: PlannedMove,
-  budget: DownBudget,
+  budget: DisruptionBudget,
 ): boolean {
   const { model } = state;
   const [from, to] = [model.hosts.get(source), model.hosts.get(target)];
   const unit = from?.placed.get(units[0] ?? '');
   if (from === undefined || to === undefined || unit === undefined) return false;
   if (!isSchedulable(from) || from.maintenance !== null) return false;
-  const group = moveGroupOf(model, unit, from);
+  const group = rebalanceGroupOf(model, unit, from);
   const isSame = group?.length === units.length && group.every(({ name }, i) => name === units[i]);
-  if (group === null || !isSame || !isBetter(state, group, { from, to })) return false;
-  if (!mayMoveNow(model, group, budget)) return false;
-  if (orderFor(group) === 'stop-first') for (const each of group) budget.spend(each);
-  move(state, group, { from, to });
+  if (group === null || !isSame || !isMoveWorthwhile(state, group, { from, to })) return false;
+  if (!mayRebalanceNow(model, group, budget)) return false;
+  if (moveOrderFor(group) === 'stop-first') for (const each of group) budget.spend(each);
+  simulateMove(state, group, { from, to });
   return true;
 }
 

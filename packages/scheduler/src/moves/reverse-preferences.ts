@@ -4,7 +4,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
 import type { Model } from '../model/model.ts';
-import type { Score } from '../selection/score.ts';
+import type { HostScore } from '../selection/score.ts';
 
 /** An `AvoidUnits=` or `Spread=` preference that several units have in common. */
 interface PreferenceTerm {
@@ -47,7 +47,7 @@ export class ReversePreferences {
   }
 
   /** Returns how much other units' scores worsen if the unit is added to the host. */
-  cost({ name }: UnitSpec, host: Host): Pick<Score, 'avoidedUnits' | 'spread'> {
+  cost({ name }: UnitSpec, host: Host): Pick<HostScore, 'avoidedUnits' | 'spread'> {
     const cost = { avoidedUnits: 0, spread: 0 };
     for (const { field, key, nearby } of this.#termsFor(name)) {
       const place = placeOf(host, key);
@@ -57,7 +57,7 @@ export class ReversePreferences {
   }
 
   /** Returns a lower bound of `cost` over all hosts. */
-  minCost({ name }: UnitSpec): Pick<Score, 'avoidedUnits' | 'spread'> {
+  minCost({ name }: UnitSpec): Pick<HostScore, 'avoidedUnits' | 'spread'> {
     const cost = { avoidedUnits: 0, spread: 0 };
     for (const { field, key, nearby } of this.#termsFor(name)) {
       // Without a key, checking every machine would be too slow, so the bound is 0.

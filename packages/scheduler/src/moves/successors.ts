@@ -2,10 +2,10 @@ import { olderMachines, predecessorsOf } from '@muster/core';
 import type { PlannedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import {
-  answeringState,
-  checkStatusOn,
+  healthStatusOn,
   isRunning,
-  servesWhileFailing,
+  servesWhileUnhealthy,
+  upToDateState,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveProgress } from '../placement/plan.ts';
@@ -30,11 +30,11 @@ export function prepareSuccessors(
     return needs?.needsQuadlet === true || needs?.files !== undefined;
   });
   if (move.order !== 'stop-first' || toPrepare.length === 0) return null;
-  if (isCalledOff(model, move)) return { type: 'void' };
+  if (isMoveCanceled(model, move)) return { type: 'void' };
   if (!isWorthWaiting(model, move)) return null;
   let isReady = true;
   for (const name of toPrepare) {
-    const state = isSuccessor(model, name, move.to) ? answeringState(model, name, move.to) : null;
+    const state = isSuccessor(model, name, move.to) ? upToDateState(model, name, move.to) : null;
     if (state?.problem != null) {
       return {
         type: 'fails',
@@ -60,7 +60,7 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
  * Lets a renamed unit's home fetch its files, images and credentials while the old unit still runs.
  * The rollout destroys the old unit only after the machine has answered.
  */
-export function prepareHeir({ model, successors, renewing }: PlanState, name: string): void {
+export function prepareRenamedUnit({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;
   const predecessors = predecessorsOf(snapshot, name);
   if (predecessors.length === 0) return;
@@ -76,7 +76,7 @@ export function prepareHeir({ model, successors, renewing }: PlanState, name: st
 }
 
 /** Lists the units that still have to stop on the host, except renamed units that wait there. */
-export function endingUnits(model: Model, { id, terminating }: Host): string[] {
+export function stoppingUnits(model: Model, { id, terminating }: Host): string[] {
   return [...terminating.keys()].filter(
     (name) => !isSuccessor(model, name, id) || predecessorsOf(model.snapshot, name).length === 0,
   );
@@ -87,7 +87,7 @@ function isSuccessor({ snapshot }: Model, name: string, machine: string): boolea
 }
 
 /** Whether the move's successor failed in an earlier plan, or its rebalance has ended. */
-export function isCalledOff({ snapshot }: Model, move: StartedMove): boolean {
+export function isMoveCanceled({ snapshot }: Model, move: StartedMove): boolean {
   return 'asker' in move ? 'failure' in move : snapshot.rebalance?.end !== undefined;
 }
 
@@ -108,12 +108,12 @@ function isWorthWaiting(model: Model, { units, from, to }: StartedMove): boolean
  * serves. The cause is then elsewhere, and another machine would not help. A new unit file ends the
  * wait, because it may be the fix.
  */
-export function waitsForUnhealthy(model: Model, unit: string, move: PlannedMove): boolean {
-  return isUnhealthyInDrain(model, unit, move) && servesWhileFailing(model, unit, move.from);
+export function isDrainAwaitingHealth(model: Model, unit: string, move: PlannedMove): boolean {
+  return isUnhealthyInDrain(model, unit, move) && servesWhileUnhealthy(model, unit, move.from);
 }
 
 /** Whether an unhealthy new copy gets more time, since the old one may recover first. */
-export function mayPassSoon(
+export function mayBecomeHealthySoon(
   { model, upTimer, options }: PlanState,
   unit: string,
   move: PlannedMove,
@@ -121,7 +121,7 @@ export function mayPassSoon(
   if (!isUnhealthyInDrain(model, unit, move)) return false;
   const key = `${copyKey(unit, move.to)} awaited`;
   const hasWaited = upTimer.since(key) < options.now;
-  if (servesWhileFailing(model, unit, move.from)) return true;
+  if (servesWhileUnhealthy(model, unit, move.from)) return true;
   const { intervalMs = 0, timeoutMs = 0 } = model.specs.get(unit)?.requirements.check ?? {};
   return hasWaited && !upTimer.hasRunLasted(`${key} alone`, 3 * intervalMs + timeoutMs);
 }
@@ -129,5 +129,5 @@ export function mayPassSoon(
 function isUnhealthyInDrain(model: Model, unit: string, { from, to }: PlannedMove): boolean {
   const task = model.snapshot.maintenance.get(from)?.task;
   if (task?.state !== 'draining' || task.isForced === true || model.pending.has(unit)) return false;
-  return checkStatusOn(model, unit, to) === 'failing';
+  return healthStatusOn(model, unit, to) === 'failing';
 }

@@ -8,7 +8,7 @@ import {
   storedFacts,
 } from '@muster/core';
 import type { Assignment, UnitFacts } from '@muster/core';
-import { answeringState, presentState } from '../hosts/unit-status.ts';
+import { reportedState, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /** The jobs on one machine, and the timers, sockets and path units that trigger them. */
@@ -23,7 +23,7 @@ export interface TriggeredJobs {
 }
 
 /** The next step in pausing jobs, until none runs and none can be triggered. */
-export interface Pause {
+export interface JobPauseStep {
   /** The copies whose assignments need `isPaused` now. */
   readonly copies: readonly Assignment[];
   /** The unit that the pause still waits for, and why. Null if the pause is complete. */
@@ -72,18 +72,18 @@ export function triggeredJobs(model: Model, names: Iterable<string>, id: string)
  * assignments: only a state that answers those is sure to show a run that began at the last moment.
  * @param awaitsServices - false to wait only for oneshots
  */
-export function nextPause(
+export function nextJobPauseStep(
   model: Model,
   { jobs, triggers, refusal }: TriggeredJobs,
   awaitsServices = true,
-): Pause {
+): JobPauseStep {
   const [first] = triggers;
   if (first !== undefined && refusal !== null)
     return { copies: [], waitsFor: { unit: first.unit, reason: refusal } };
   const isOpen = ({ unit, machine, isPaused }: Assignment): boolean =>
-    isPaused !== true || answeringState(model, unit, machine) === null;
+    isPaused !== true || upToDateState(model, unit, machine) === null;
   const job = jobs.find(
-    (each) => isAtWork(model, each) && (awaitsServices || factsOf(model, each).isOneshot),
+    (each) => isJobRunning(model, each) && (awaitsServices || factsOf(model, each).isOneshot),
   );
   const trigger = triggers.find(isOpen);
   const open = trigger ?? jobs.find(isOpen);
@@ -98,14 +98,14 @@ export function nextPause(
 
 /** Whether a trigger can still fire. A spent one-time timer must not be paused: it would refire. */
 function mayFire(model: Model, trigger: Assignment): boolean {
-  const state = presentState(model, trigger.unit, trigger.machine);
+  const state = reportedState(model, trigger.unit, trigger.machine);
   const hasFired = state?.subState === 'running' || state?.subState === 'elapsed';
   return !isDown(state) && !(hasFired && factsOf(model, trigger).isDelay);
 }
 
 /** Whether a job has processes, according to the latest report of its machine. */
-export function isAtWork(model: Model, { unit, machine }: Assignment): boolean {
-  const state = presentState(model, unit, machine);
+export function isJobRunning(model: Model, { unit, machine }: Assignment): boolean {
+  const state = reportedState(model, unit, machine);
   return state !== null && ['running', 'starting', 'stopping'].includes(activityOf(state));
 }
 

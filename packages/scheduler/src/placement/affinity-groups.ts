@@ -7,7 +7,7 @@ import { isWanted } from '../hosts/unit-status.ts';
  * Returns the unplaced units in the same `MachineOf=` cycle. Each would wait for the others
  * forever, so all are placed together or not at all.
  */
-export function mutualPeersOf(plan: PlanState, unit: UnitSpec): UnitSpec[] {
+export function unplacedCyclePeers(plan: PlanState, unit: UnitSpec): UnitSpec[] {
   const cycle = plan.model.affinity.cycles().get(unit.name) ?? [];
   return cycle.flatMap((name) => (name === unit.name ? [] : (unplacedSpec(plan, name) ?? [])));
 }

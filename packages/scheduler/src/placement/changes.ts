@@ -18,21 +18,21 @@ import type {
 } from '@muster/core';
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
-import { hasToEndFirst, leavingAssignment } from './leaving.ts';
-import { leftMachines } from './left-machines.ts';
+import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
+import { previousMachines } from './left-machines.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { presentContent, textNeedsRestart } from '../model/rolling-units.ts';
+import { fileChangeNeedsRestart, withAssignedFile } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
-import { decideRuns, isSameRun } from './runs.ts';
+import { decideJobRuns, isSameJobRun } from './runs.ts';
 import { wasUp } from './was-up.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
-import { homeOf } from '../constraints/sticky.ts';
+import { stickyHomeOf } from '../constraints/sticky.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
 /** Adds a change to the plan if the unit's stored records differ from the desired placements. */
-export function recordChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
+export function addPlacementChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
   const { snapshot } = plan.model;
   const unit = snapshot.units.get(name);
   const current = snapshot.assignments.get(name);
@@ -53,14 +53,14 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     if (next !== undefined) all.push(withRestartOf(plan, next, stored));
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
-  const leaving = unwanted.filter((stored) => hasToEndFirst(plan, stored));
+  const leaving = unwanted.filter((stored) => mustAwaitStopReport(plan, stored));
   for (const stored of leaving)
     all.push(leavingAssignment(stored, withdrawalReason(plan, stored, wanted)));
-  const { assignments, runs } = decideRuns(plan, name, all);
+  const { assignments, runs } = decideJobRuns(plan, name, all);
   const assign = assignments
     .filter((next) => {
       const stored = current?.get(next.machine);
-      const isSame = sameAssignment(stored, next) && isSameRun(stored?.run, next.run);
+      const isSame = sameAssignment(stored, next) && isSameJobRun(stored?.run, next.run);
       return !isSame || stored?.restartOf !== next.restartOf;
     })
     .map((next) =>
@@ -81,7 +81,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     .sort((a, b) => (a.machine < b.machine ? -1 : 1));
   const failures = failuresToStore(plan, name);
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
-  const left = unit === undefined ? undefined : leftMachines(placement, machines);
+  const left = unit === undefined ? undefined : previousMachines(placement, machines);
   const isSame =
     isSamePlacement(placement, { machines, failures, hash }) &&
     left?.length === placement?.left?.length;
@@ -175,7 +175,7 @@ function keptContent({ model, turns }: PlanState, unit: Unit | undefined): strin
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
   if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
   const { snapshot } = model;
-  const { hash } = presentContent(unit, snapshot);
+  const { hash } = withAssignedFile(unit, snapshot);
   if (hash !== unit.hash) return hash;
   // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
@@ -224,7 +224,7 @@ export function assignmentFor(
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
   // A renamed unit must never start beside the old unit: see `getsNoFile`.
-  const isWaitingHeir =
+  const isWaitingRename =
     place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
@@ -232,7 +232,7 @@ export function assignmentFor(
   const facts = hash === spec?.hash ? spec : storedFacts(model.snapshot, unit.name, hash);
   const isBound = isKept
     ? stored.onPartition === 'stop'
-    : isWaitingHeir || facts.requirements.onPartition === 'stop';
+    : isWaitingRename || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
   const next: Next = {
     unit: unit.name,
@@ -346,7 +346,7 @@ function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Ne
   if (stored.desiredState !== 'launched' || stored.restarts < next.restarts) return true;
   if (stored.hash === next.hash) return false;
   const [before, after] = [files.get(stored.hash), files.get(next.hash)];
-  return before !== undefined && after !== undefined && textNeedsRestart(before, after);
+  return before !== undefined && after !== undefined && fileChangeNeedsRestart(before, after);
 }
 
 /**
@@ -369,7 +369,7 @@ function homeChange(
   // An existing assignment must not override a home that a user has moved or forgotten.
   const decides =
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
-  const machine = (decides ? holder : undefined) ?? homeOf(snapshot, unit);
+  const machine = (decides ? holder : undefined) ?? stickyHomeOf(snapshot, unit);
   const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
   if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
   const hostname = snapshot.machines.get(machine)?.hostname;

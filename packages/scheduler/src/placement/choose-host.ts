@@ -2,29 +2,29 @@ import { isDown } from '@muster/core';
 import type { Assignment, Refusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { terminatingMatches } from '../constraints/conflicts.ts';
+import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalFor } from '../constraints/constraint.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import {
-  canTakeAll,
+  candidateHostsFor,
+  canTakeAllGroups,
   fittingUnits,
   groupRejectionReason,
-  hostsFor,
-  hostsWith,
+  hostsWithCopyOf,
 } from '../selection/group-filter.ts';
-import { plannedMachine } from '../selection/planned-machine.ts';
-import { bestOf, compareScores, scorerFor } from '../selection/score.ts';
-import type { Score, Scorer } from '../selection/score.ts';
-import { dependentGroups, mutualPeersOf } from './affinity-groups.ts';
+import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
+import { bestHost, compareScores, scorerFor } from '../selection/score.ts';
+import type { HostScore, HostScorer } from '../selection/score.ts';
+import { dependentGroups, unplacedCyclePeers } from './affinity-groups.ts';
 import { failuresToStore, maxReasonsFor } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
-import type { Unplaced } from './plan.ts';
+import type { UnplacedUnit } from './plan.ts';
 import { checkPreemption } from './preempt.ts';
 import type { HostAvailability } from './preempt.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** A unit without a machine, or whose machine is absent. */
-export interface UnplacedUnit {
+export interface UnitToPlace {
   readonly unit: UnitSpec;
   /** The unit's desired placements so far. `placeUnit` adds the new one. */
   readonly wanted: DesiredPlacements;
@@ -37,7 +37,7 @@ interface Choice {
   readonly best: { readonly host: Host; readonly availability: HostAvailability } | null;
   /** Other units that were chosen for the same machine. */
   readonly alsoPlaced?: readonly UnitSpec[];
-  readonly refusals: Unplaced['machines'];
+  readonly refusals: UnplacedUnit['machines'];
 }
 
 /**
@@ -47,16 +47,16 @@ interface Choice {
  */
 export function chooseHost(
   plan: PlanState,
-  unplacedUnit: UnplacedUnit,
+  toPlace: UnitToPlace,
   {
     endingOn,
     reservedHost,
   }: { readonly endingOn: readonly string[]; readonly reservedHost?: Host | undefined },
 ): Choice {
-  const { unit, wanted } = unplacedUnit;
+  const { unit, wanted } = toPlace;
   const refusals = endingOn.length === 0 ? commonRefusals(plan, unit) : null;
   if (refusals !== null) return { best: null, refusals };
-  const together = [unit, ...mutualPeersOf(plan, unit)];
+  const together = [unit, ...unplacedCyclePeers(plan, unit)];
   const failedOn = failuresToStore(plan, unit.name)?.machines ?? [];
   // The unit may return to these machines, but only after it has ended there.
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
@@ -72,11 +72,11 @@ export function chooseHost(
     (together.length === 1
       ? rejectionReason(plan, unit, host)
       : groupRejectionReason(plan, together, host));
-  const planned = plannedMachine(plan.model.snapshot, unit.name);
+  const planned = rolloutPlannedMachine(plan.model.snapshot, unit.name);
   const clearing = planned === undefined ? null : whileClearing(plan, planned, refuse);
-  if (clearing !== null && unplacedUnit.absentHolder === null) return clearing;
+  if (clearing !== null && toPlace.absentHolder === null) return clearing;
   const copyScoring = {
-    existingCopyOn: existingCopyScorer(plan, unplacedUnit),
+    existingCopyOn: existingCopyScorer(plan, toPlace),
     minExistingCopy: 0 as const,
   };
   if (unit.replaces.length > 0) {
@@ -96,14 +96,14 @@ export function chooseHost(
   });
   const candidates = (): Iterable<Host>[] => [
     released,
-    endingOn.length === 0 ? hostsFor(plan, together) : schedulableHosts(plan, endingOn),
+    endingOn.length === 0 ? candidateHostsFor(plan, together) : schedulableHosts(plan, endingOn),
   ];
   const groups = [together, ...dependentGroups(plan, together)];
   const best =
     groups.length === 1
-      ? bestOf(candidates(), scorer, (host) => refuse(host) === null)
+      ? bestHost(candidates(), scorer, (host) => refuse(host) === null)
       : bestForMost(plan, groups, { candidates, scorer, blockReason });
-  if (best === null) return { best, refusals: refusalsOf(plan, unit.name, refuse) };
+  if (best === null) return { best, refusals: collectRefusals(plan, unit.name, refuse) };
   const taken = groups.flat().length === 1 ? [] : fittingUnits(plan, groups, best);
   return freeChoice(
     best,
@@ -145,14 +145,14 @@ function bestForMost(
   }: {
     /** Returns the same hosts each time. */
     readonly candidates: () => Iterable<Host>[];
-    readonly scorer: Scorer;
+    readonly scorer: HostScorer;
     readonly blockReason: Refuse;
   },
 ): Host | null {
-  const best = bestOf(
+  const best = bestHost(
     candidates(),
     scorer,
-    (host) => blockReason(host) === null && canTakeAll(plan, groups, host),
+    (host) => blockReason(host) === null && canTakeAllGroups(plan, groups, host),
   );
   if (best !== null) return best;
   const counts = new Map<Host, number>();
@@ -161,30 +161,30 @@ function bestForMost(
     if (count > 0) counts.set(host, count);
   }
   const max = Math.max(...counts.values());
-  return bestOf(candidates(), scorer, (host) => counts.get(host) === max);
+  return bestHost(candidates(), scorer, (host) => counts.get(host) === max);
 }
 
 /**
  * Returns cached refusals if `HostIndex` knows that no machine takes the unit, or else null. This
  * makes many pending units with the same needs as cheap as one.
  */
-function commonRefusals(plan: PlanState, unit: UnitSpec): Unplaced['machines'] | null {
+function commonRefusals(plan: PlanState, unit: UnitSpec): UnplacedUnit['machines'] | null {
   const { model } = plan;
   const { machineOf, machineId, isSticky } = unit.requirements;
   if (machineOf.length > 0 || machineId !== null || isSticky) return null;
   const max = maxReasonsFor(plan, unit.name);
   const mismatches = model.index.machineMismatches(unit, max);
-  if (mismatches !== null || hostsWith(model, unit.name).size > 0) return mismatches;
+  if (mismatches !== null || hostsWithCopyOf(model, unit.name).size > 0) return mismatches;
   return model.index.resourceShortages(unit, max);
 }
 
 type Refuse = (host: Host) => Refusal | null;
 
-/** Computes `Score.existingCopy`. */
+/** Computes `HostScore.existingCopy`. */
 function existingCopyScorer(
   plan: PlanState,
-  { unit, wanted }: UnplacedUnit,
-): (host: Host) => Score['existingCopy'] {
+  { unit, wanted }: UnitToPlace,
+): (host: Host) => HostScore['existingCopy'] {
   const replaces = unit.replaces.length > 0;
   return (host) => {
     if (wanted.get(host.id)?.role === 'released') return 0;
@@ -193,9 +193,13 @@ function existingCopyScorer(
 }
 
 /** Collects the machines' refusals, by id. A limit keeps this from costing units × machines. */
-export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unplaced['machines'] {
+export function collectRefusals(
+  plan: PlanState,
+  name: string,
+  refuse: Refuse,
+): UnplacedUnit['machines'] {
   const max = maxReasonsFor(plan, name);
-  const refusals: Unplaced['machines'][number][] = [];
+  const refusals: UnplacedUnit['machines'][number][] = [];
   for (const host of plan.model.schedulable) {
     if (refusals.length === max) break;
     const refusal = refuse(host);
@@ -242,7 +246,7 @@ function freeChoice(host: Host, alsoPlaced: readonly UnitSpec[]): Choice {
 function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Host): boolean {
   if (relocations.get(unit.name)?.to === host.id) return true;
   return unit.replaces
-    .flatMap((glob) => terminatingMatches(host, glob))
+    .flatMap((glob) => terminatingUnitsMatching(host, glob))
     .some((name) => {
       const other = model.snapshot.units.get(name);
       const isWanted = other !== undefined && other.desiredState !== 'inactive';
@@ -254,7 +258,7 @@ function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Hos
 function chooseWithPreemption(
   plan: PlanState,
   unit: UnitSpec,
-  { refuse, scorer }: { refuse: Refuse; scorer: Scorer },
+  { refuse, scorer }: { refuse: Refuse; scorer: HostScorer },
 ): Choice {
   const hosts = plan.model.schedulable.filter((host) => refuse(host) === null);
   const preemptionRefusals = new Map<Host, Refusal>();
@@ -263,7 +267,7 @@ function chooseWithPreemption(
     if (availability.type !== 'refused') return { best: { host, availability }, refusals: [] };
     preemptionRefusals.set(host, availability.refusal);
   }
-  const refusals = refusalsOf(
+  const refusals = collectRefusals(
     plan,
     unit.name,
     (host) => preemptionRefusals.get(host) ?? refuse(host),

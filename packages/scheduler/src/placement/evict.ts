@@ -6,16 +6,16 @@ import { startTermination } from '../hosts/host.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { checkPlacedUnits } from './preempt.ts';
+import { checkReplacedUnits } from './preempt.ts';
 import type { Model } from '../model/model.ts';
-import { relocateResized } from './resized.ts';
+import { relocateIfOutgrown } from './resized.ts';
 import { preempt } from './place.ts';
 
 /**
  * Evicts units from present machines on which they may not stay, before any unit is placed. The
  * oldest units are checked first: a unit that has to leave anyway must not evict a younger one.
  */
-export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
+export function evictUnfitUnits(plan: PlanState, units: readonly Unit[]): void {
   for (const unit of units.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))) {
     const spec = plan.model.specs.get(unit.name);
     if (spec === undefined || plan.model.unreadableUnits.has(unit.name)) continue;
@@ -23,7 +23,7 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
       const { machine, role, isLeaving } = stored;
       const host = plan.model.hosts.get(machine);
       if (host === undefined || role !== 'holder' || isLeaving === true) continue;
-      // `relocateResized` may already have moved the unit together with a `MachineOf=` peer.
+      // `relocateIfOutgrown` may already have moved the unit together with a `MachineOf=` peer.
       if (!host.placed.has(unit.name)) continue;
       if (unit.desiredState === 'inactive') {
         startTermination(host, unit.name, spec);
@@ -31,14 +31,14 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
       }
       if (isAway(plan.model, host)) continue;
       const reason = unfitReason(plan.model, spec, host);
-      if (reason === null) relocateResized(plan, { unit: spec, host, stored });
+      if (reason === null) relocateIfOutgrown(plan, { unit: spec, host, stored });
       else evict(plan, { unit: spec, host, reason });
     }
   }
 }
 
 /** Evicts failed units whose `Reschedule=` delay is over, so that they try another machine. */
-export function evictFailed(plan: PlanState, units: readonly Unit[]): void {
+export function evictFailedUnits(plan: PlanState, units: readonly Unit[]): void {
   for (const { name } of units) {
     const move = plan.failing.moves.get(name);
     const unit = plan.model.specs.get(name);
@@ -56,7 +56,7 @@ export function preemptInPlace(plan: PlanState, { name }: Unit): void {
   for (const { machine } of assignmentsOf(plan, name)) {
     const host = plan.model.hosts.get(machine);
     if (host?.placed.has(name) !== true || isAway(plan.model, host)) continue;
-    const check = checkPlacedUnits(plan, unit, host);
+    const check = checkReplacedUnits(plan, unit, host);
     if (check.type === 'occupied')
       preempt(plan, { to: unit, host, moves: check.moves, absent: null });
     if (check.type === 'refused') evict(plan, { unit, host, reason: check.refusal.reason });

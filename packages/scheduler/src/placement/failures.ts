@@ -12,8 +12,13 @@ import {
 } from '@muster/core';
 import type { Assignment, PlacementFailures, Reschedule, Unit, UnitState } from '@muster/core';
 import type { Model } from '../model/model.ts';
-import { answeringState } from '../hosts/unit-status.ts';
-import type { FailedMove, ReschedulePlan, ObservedCondition, ObservedConditions } from './plan.ts';
+import { upToDateState } from '../hosts/unit-status.ts';
+import type {
+  DueReschedule,
+  ObservedCondition,
+  ObservedConditions,
+  ReschedulePlan,
+} from './plan.ts';
 
 const maxMachines = 64;
 
@@ -26,7 +31,7 @@ export function planReschedules(
   { now, before }: { readonly now: number; readonly before: ObservedConditions },
 ): ReschedulePlan {
   const observedConditions = new Map<string, ObservedCondition>();
-  const moves = new Map<string, FailedMove>();
+  const moves = new Map<string, DueReschedule>();
   const recovered = new Set<string>();
   const exhausted: { unit: string; machine: string }[] = [];
   const deadlines: number[] = [];
@@ -36,7 +41,7 @@ export function planReschedules(
     if (reschedule === null || copy === null) continue;
     const { assignment, state } = copy;
     const condition = observedIn(state);
-    const failures = failuresOf(model, name);
+    const failures = storedFailuresOf(model, name);
     if (condition === null || (condition === 'up' && failures === null)) continue;
     const of = `${assignment.machine} ${assignment.modRevision} ${state.invocationId ?? ''}`;
     const seen = before.get(name);
@@ -56,15 +61,15 @@ export function planReschedules(
 }
 
 /** Whether `planReschedules` has something to do for the unit, now or later. */
-export function hasFailureToHandle(model: Model, name: string): boolean {
+export function needsRescheduleDecision(model: Model, name: string): boolean {
   if (model.specs.get(name)?.requirements.reschedule == null) return false;
   const copy = currentCopy(model, name);
   const condition = copy && observedIn(copy.state);
-  return condition === 'failed' || (condition === 'up' && failuresOf(model, name) !== null);
+  return condition === 'failed' || (condition === 'up' && storedFailuresOf(model, name) !== null);
 }
 
 /** Returns a unit's stored failures. Null if there are none since its last change or restart. */
-export function failuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
+export function storedFailuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
   const failures = snapshot.placements.get(name)?.failures;
   return failures?.unitRevision === snapshot.units.get(name)?.modRevision
     ? (failures ?? null)
@@ -105,7 +110,7 @@ function currentCopy(model: Model, name: string): Copy | null {
     (isSameContent || waitsForTurn(unit, assignment)) &&
     assignment.incarnation === unit.createRevision &&
     assignment.desiredState === 'launched';
-  const state = answeringState(model, name, assignment.machine);
+  const state = upToDateState(model, name, assignment.machine);
   if (!isCurrent || state === null) return null;
   // Where musterd was stopped, no agent could stop the unit.
   const isThere = snapshot.machines.get(assignment.machine)?.awaySince === null;
@@ -139,7 +144,7 @@ function failedMoveOf({
 }: Copy & {
   readonly reschedule: Reschedule;
   readonly failures: PlacementFailures | null;
-}): FailedMove {
+}): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;
   const others = (failures?.machines ?? []).filter((each) => each !== machine);
   const machines = [...others, machine].slice(-maxMachines);

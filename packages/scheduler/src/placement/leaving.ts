@@ -1,9 +1,9 @@
 import { heirsOf, isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { lastLaunched } from '@muster/core/recovery';
-import { assignmentsOf, isForgotten } from './plan-state.ts';
+import { assignmentsOf, isMachineForgotten } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
-import { answeringState } from '../hosts/unit-status.ts';
+import { upToDateState } from '../hosts/unit-status.ts';
 
 /**
  * Whether an assignment has to stay, marked as leaving, until its machine reports the unit as
@@ -13,7 +13,7 @@ import { answeringState } from '../hosts/unit-status.ts';
  * - Only that machine can report the end of an open run of a job with `Once=yes`, the last trigger
  *   of a timer with `Persistent=`, or the result of a timer's job.
  */
-export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
+export function mustAwaitStopReport(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
   const { unit, machine, role, isLeaving } = stored;
   if (role !== 'holder' || model.specs.get(unit)?.requirements.isGlobal === true) {
@@ -21,18 +21,18 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   }
   const isBound = stored.onPartition === 'stop';
   const present = model.snapshot.machines.get(machine);
-  const hasHeir =
+  const isRenamed =
     !model.snapshot.units.has(unit) &&
     heirsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
   // The renamed unit can run only on this machine, so it has to wait for it in any case.
-  if (present === undefined && hasHeir) return !isForgotten(plan, machine);
-  if (present === undefined) return isBound && !isCertainlyGone(plan, machine);
-  const state = answeringState(model, unit, machine);
+  if (present === undefined && isRenamed) return !isMachineForgotten(plan, machine);
+  if (present === undefined) return isBound && !isMachineCertainlyGone(plan, machine);
+  const state = upToDateState(model, unit, machine);
   if (isLeaving === true) {
     // If the agent reports a problem, it cannot stop the unit this way, so remove the assignment.
     return !isDown(state) && state?.problem == null;
   }
-  if (isBound || hasHeir) return true;
+  if (isBound || isRenamed) return true;
   const mayTrigger = state?.timer?.stamp !== undefined && !isDown(state);
   const owesReport =
     (mayTrigger || state?.timer?.run?.result === 'running') && model.snapshot.units.has(unit);
@@ -46,7 +46,7 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
  * reported its shutdown, or it has been absent for long enough. If not, this sets a deadline for
  * the next plan.
  */
-export function isCertainlyGone(
+export function isMachineCertainlyGone(
   { model, options, deadlines }: PlanState,
   machine: string,
 ): boolean {
@@ -69,7 +69,7 @@ export function leavingAssignment(
 }
 
 /** Lists the machines on which the unit may still run although it does not belong there, sorted. */
-export function stillEndingOn(
+export function machinesStillStopping(
   plan: PlanState,
   name: string,
   isWanted: (machine: string) => boolean,
@@ -84,7 +84,7 @@ export function stillEndingOn(
     return snapshot.machines.has(machine) && !isLeft;
   });
   const leaving = assignmentsOf(plan, name)
-    .filter((stored) => hasToEndFirst(plan, stored))
+    .filter((stored) => mustAwaitStopReport(plan, stored))
     .map(({ machine }) => machine);
   return [...new Set([...reporting, ...leaving])].filter((machine) => !isWanted(machine)).sort();
 }

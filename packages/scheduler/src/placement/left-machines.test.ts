@@ -1,4 +1,4 @@
-import { leftMachines } from './left-machines.ts';
+import { previousMachines } from './left-machines.ts';
 
 const left = ['a', 'b', 'c', 'd'].map((machine, at) => ({ machine, at }));
 const machines = [
@@ -8,12 +8,12 @@ const machines = [
 const stored = { unit: 'web.service', machines, left, modRevision: 1 };
 
 test('keeps the last four machines with their times, and no successor', () => {
-  expect(leftMachines(stored, machines)).toEqual(left);
-  expect(leftMachines(stored, [])).toEqual([...left.slice(1), { machine: 'e' }]);
+  expect(previousMachines(stored, machines)).toEqual(left);
+  expect(previousMachines(stored, [])).toEqual([...left.slice(1), { machine: 'e' }]);
 });
 
 test('forgets a machine to which the unit comes back', () => {
-  expect(leftMachines(stored, [{ machine: 'd', role: 'holder' }])).toEqual([
+  expect(previousMachines(stored, [{ machine: 'd', role: 'holder' }])).toEqual([
     ...left.slice(0, 3),
     { machine: 'e' },
   ]);

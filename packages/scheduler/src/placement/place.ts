@@ -1,23 +1,23 @@
 import { predecessorsOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { markIncoming, addUnit, removeUnit } from '../hosts/host.ts';
-import { replacedOn } from '../constraints/replaces.ts';
+import { addUnit, markIncoming, removeUnit } from '../hosts/host.ts';
+import { findReplacerOnHost } from '../constraints/replaces.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { assignmentsOf, failuresToStore, isForgotten, evict } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
-import { isCertainlyGone, stillEndingOn } from './leaving.ts';
-import type { Move, HostAvailability } from './preempt.ts';
+import { assignmentsOf, evict, failuresToStore, isMachineForgotten } from './plan-state.ts';
+import type { DesiredPlacements, PlanState } from './plan-state.ts';
+import { isMachineCertainlyGone, machinesStillStopping } from './leaving.ts';
+import type { EvictionMove, HostAvailability } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
 import { chooseHost } from './choose-host.ts';
-import type { UnplacedUnit } from './choose-host.ts';
-import { dataPhrase, homeOf } from '../constraints/sticky.ts';
-import type { Unplaced } from './plan.ts';
+import type { UnitToPlace } from './choose-host.ts';
+import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import type { UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
 /** Finds a machine for a unit, or records why there is none. */
-export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
-  const { unit, wanted, absentHolder } = unplacedUnit;
+export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
+  const { unit, wanted, absentHolder } = toPlace;
   const reservedHost = plan.groupReservations.get(unit.name);
   if (absentHolder !== null && !mayReplaceHolder(plan, unit, absentHolder)) {
     if (reservedHost !== undefined) markIncoming(reservedHost, unit.name);
@@ -26,17 +26,17 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   const moveReason = absentHolder === null ? null : abandonMachine(plan, wanted, absentHolder);
   releaseReservations(plan, unit.name);
   const successor = plan.successors.get(unit.name)?.to;
-  const endingOn = stillEndingOn(plan, unit.name, (id) => wanted.has(id) || id === successor);
+  const endingOn = machinesStillStopping(
+    plan,
+    unit.name,
+    (id) => wanted.has(id) || id === successor,
+  );
   recordWithdrawalReason(plan, unit, endingOn);
   if (absentHolder === null) recordFailureReason(plan, unit);
-  const {
-    best,
-    alsoPlaced = [],
-    refusals,
-  } = chooseHost(plan, unplacedUnit, { endingOn, reservedHost });
+  const { best, alsoPlaced = [], refusals } = chooseHost(plan, toPlace, { endingOn, reservedHost });
   if (best === null) {
     plan.unplaced.push(unplacedOf(plan, unit, refusals));
-    if (endingOn.length > 0) reserveBestHost(plan, unplacedUnit, reservedHost);
+    if (endingOn.length > 0) reserveBestHost(plan, toPlace, reservedHost);
     reserveInheritedHome(plan, unit);
     return;
   }
@@ -68,15 +68,15 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
 function unplacedOf(
   { model }: PlanState,
   unit: UnitSpec,
-  machines: Unplaced['machines'],
-): Unplaced {
-  const home = homeOf(model.snapshot, unit);
+  machines: UnplacedUnit['machines'],
+): UnplacedUnit {
+  const home = stickyHomeOf(model.snapshot, unit);
   if (home === null) {
     const reason =
       model.schedulable.length === 0 ? 'there is no machine' : 'no machine can take it';
     return { unit: unit.name, reason, machines };
   }
-  const where = dataPhrase(model.snapshot, unit.name, home);
+  const where = describeDataLocation(model.snapshot, unit.name, home);
   return {
     unit: unit.name,
     reason: model.hosts.has(home) ? `${where}, which cannot take it now` : where,
@@ -93,7 +93,7 @@ function abandonMachine(
   wanted: DesiredPlacements,
   { unit, machine }: Assignment,
 ): string {
-  if (!isForgotten(plan, machine)) return `machine ${machine} is gone`;
+  if (!isMachineForgotten(plan, machine)) return `machine ${machine} is gone`;
   wanted.delete(machine);
   plan.withdrawalReasons.set(copyKey(unit, machine), 'its machine was forgotten');
   return `machine ${machine} was forgotten`;
@@ -127,7 +127,7 @@ function recordWithdrawalReason(
   if (leaving !== undefined) plan.relocations.set(unit.name, { reason: leaving.reason, to: null });
   for (const machine of endingOn) {
     const host = plan.model.hosts.get(machine);
-    const replaced = host && replacedOn(unit, host, plan.model.replacements);
+    const replaced = host && findReplacerOnHost(unit, host, plan.model.replacements);
     const reason = replaced && `replaced by ${replaced.by}`;
     if (reason) plan.relocations.set(unit.name, { reason, to: null });
   }
@@ -145,17 +145,17 @@ function isBound({ requirements }: UnitSpec, stored: Assignment): boolean {
 
 function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): boolean {
   const { machine } = holder;
-  if (homeOf(plan.model.snapshot, unit) === machine && !isForgotten(plan, machine)) {
+  if (stickyHomeOf(plan.model.snapshot, unit) === machine && !isMachineForgotten(plan, machine)) {
     plan.unplaced.push(unplacedOf(plan, unit, []));
     return false;
   }
   if (!plan.options.absentSince.has(machine)) return false;
-  if (isBound(unit, holder) && !isCertainlyGone(plan, machine)) {
+  if (isBound(unit, holder) && !isMachineCertainlyGone(plan, machine)) {
     const reason = `its machine ${machine} is absent and has to be for longer before OnPartition=stop allows another`;
     plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
     return false;
   }
-  if (unit.requirements.machineId === null || isForgotten(plan, machine)) return true;
+  if (unit.requirements.machineId === null || isMachineForgotten(plan, machine)) return true;
   const reason = `its machine ${machine} is absent and MachineID allows no other`;
   plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
   return false;
@@ -204,7 +204,7 @@ export function preempt(
     host,
     moves,
     absent,
-  }: { to: UnitSpec; host: Host; moves: readonly Move[]; absent: string | null },
+  }: { to: UnitSpec; host: Host; moves: readonly EvictionMove[]; absent: string | null },
 ): void {
   for (const move of moves) {
     const { name } = move.unit;
@@ -218,7 +218,7 @@ export function preempt(
 /** Evicts a unit and reserves another machine for it. */
 export function relocate(
   plan: PlanState,
-  { unit, to, host, reason }: Move & { readonly host: Host; readonly reason: string },
+  { unit, to, host, reason }: EvictionMove & { readonly host: Host; readonly reason: string },
 ): void {
   evict(plan, { unit, host, reason });
   reserveHost(plan, unit, to);
@@ -236,16 +236,16 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
 function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
   if (predecessorsOf(snapshot, unit.name).length === 0) return;
-  const host = hosts.get(homeOf(snapshot, unit) ?? '');
+  const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
 }
 
 /** Reserves a machine for a unit that is still stopping elsewhere, so that one is left for it. */
 function reserveBestHost(
   plan: PlanState,
-  unplacedUnit: UnplacedUnit,
+  toPlace: UnitToPlace,
   reservedHost: Host | undefined,
 ): void {
-  const { best } = chooseHost(plan, unplacedUnit, { endingOn: [], reservedHost });
-  if (best?.availability.type === 'free') reserveHost(plan, unplacedUnit.unit, best.host);
+  const { best } = chooseHost(plan, toPlace, { endingOn: [], reservedHost });
+  if (best?.availability.type === 'free') reserveHost(plan, toPlace.unit, best.host);
 }

@@ -3,8 +3,8 @@ import { startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
-import { failuresOf } from './failures.ts';
-import type { PlanOptions, ReschedulePlan, Relocation, Unplaced } from './plan.ts';
+import { storedFailuresOf } from './failures.ts';
+import type { PlanOptions, Relocation, ReschedulePlan, UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { UpTimer } from './up-timer.ts';
@@ -17,7 +17,7 @@ export interface PlanState {
   readonly model: Model;
   readonly options: PlanOptions;
   readonly changes: PlacementChange[];
-  readonly unplaced: Unplaced[];
+  readonly unplaced: UnplacedUnit[];
   /** Units that have left their machine, or wait until others have left the new one. */
   readonly relocations: Map<string, Relocation>;
   /** Why this plan withdraws each copy. */
@@ -67,7 +67,7 @@ export function assignmentsOf(plan: PlanState, name: string): Assignment[] {
 }
 
 /** Whether an operator has forgotten this failed machine, so that its assignments are removed. */
-export function isForgotten({ options }: PlanState, machine: string): boolean {
+export function isMachineForgotten({ options }: PlanState, machine: string): boolean {
   return options.forgotten?.has(machine) === true && options.absentSince.has(machine);
 }
 
@@ -92,5 +92,5 @@ export function failuresToStore(
   name: string,
 ): PlacementFailures | null {
   if (failing.recovered.has(name)) return null;
-  return failing.moves.get(name)?.failures ?? failuresOf(model, name);
+  return failing.moves.get(name)?.failures ?? storedFailuresOf(model, name);
 }

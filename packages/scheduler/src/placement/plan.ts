@@ -6,16 +6,16 @@ import type {
   RequestedMove,
   StartedMove,
 } from '@muster/core';
-import type { Arrivals } from './up-timer.ts';
+import type { UpSinceTimes } from './up-timer.ts';
 
 /**
  * The machines that count as failed, so that their units may fail over. The value is when this
  * leader first saw the machine absent, in boot-clock ms. An absent machine may not be listed yet.
  */
-export type Absences = ReadonlyMap<string, number>;
+export type AbsenceTimes = ReadonlyMap<string, number>;
 
 /** A unit that could not be placed, with the reason and the refusals of the machines. */
-export interface Unplaced {
+export interface UnplacedUnit {
   readonly unit: string;
   readonly reason: string;
   /** Set if `reason` already mentions that the unit's machine is absent. */
@@ -27,7 +27,7 @@ export interface PlanOptions {
   /** The current time, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed. Units of other absent machines stay where they are. */
-  readonly absentSince: Absences;
+  readonly absentSince: AbsenceTimes;
   /** After this long an absence, a machine has certainly stopped its `OnPartition=stop` units. */
   readonly certainAfterMs: number;
   /**
@@ -45,7 +45,7 @@ export interface PlanOptions {
   /** `Plan.observedConditions` of the previous plan. Absent for a new leader. */
   readonly observedConditions?: ObservedConditions;
   /** `Plan.arrivals` of the previous plan. Absent for a new leader. */
-  readonly arrivals?: Arrivals;
+  readonly arrivals?: UpSinceTimes;
 }
 
 /**
@@ -69,7 +69,7 @@ export interface Plan {
   readonly findsFailure: boolean;
   readonly changes: readonly PlacementChange[];
   /** The units without a machine, sorted. These are not errors: the next plan tries again. */
-  readonly unplaced: readonly Unplaced[];
+  readonly unplaced: readonly UnplacedUnit[];
   /** Units that are between two machines, as input for the next plan. */
   readonly relocations: ReadonlyMap<string, Relocation>;
   /** Groups of units that replace each other, so that `Replaces=` has no effect on them. Sorted. */
@@ -84,13 +84,13 @@ export interface Plan {
   readonly moves: readonly MoveState[];
   /** The progress of the moves for drains, users and rolling changes. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
-  readonly rolling: RollingChanges;
+  readonly rolling: TurnOutcome;
   /** Since when each copy has been up, as input for the next plan. */
-  readonly arrivals: Arrivals;
+  readonly arrivals: UpSinceTimes;
 }
 
 /** What the rolling changes of a plan mean for moves. */
-export interface RollingChanges {
+export interface TurnOutcome {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly settling: ReadonlySet<string>;
   /**
@@ -113,7 +113,7 @@ export interface ObservedCondition {
 }
 
 /** A unit that has to leave the machine on which it failed. */
-export interface FailedMove {
+export interface DueReschedule {
   readonly machine: string;
   /** The reason that users see. */
   readonly reason: string;
@@ -123,7 +123,7 @@ export interface FailedMove {
 
 export interface ReschedulePlan {
   readonly observedConditions: ObservedConditions;
-  readonly moves: ReadonlyMap<string, FailedMove>;
+  readonly moves: ReadonlyMap<string, DueReschedule>;
   /** Units that have been up for so long that their failure history is reset. */
   readonly recovered: ReadonlySet<string>;
   /** Units that have failed and have no attempts left, with their machines; sorted. */

@@ -1,17 +1,17 @@
 import type { Refusal } from '@muster/core';
-import { terminatingMatches } from '../constraints/conflicts.ts';
-import { blockedBy } from '../constraints/constraint.ts';
+import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
+import { refusalBlaming } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { PlanState } from './plan-state.ts';
-import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
-import { plannedMachine } from '../selection/planned-machine.ts';
-import { bestOf, scorerFor } from '../selection/score.ts';
+import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
+import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
+import { bestHost, scorerFor } from '../selection/score.ts';
 
 /** A unit that has to leave its machine, and the machine that can take it. */
-export interface Move {
+export interface EvictionMove {
   readonly unit: UnitSpec;
   readonly to: Host;
 }
@@ -26,7 +26,7 @@ export interface Move {
 export type HostAvailability =
   | { readonly type: 'free' }
   | { readonly type: 'pending'; readonly units: readonly string[] }
-  | { readonly type: 'occupied'; readonly moves: readonly Move[] };
+  | { readonly type: 'occupied'; readonly moves: readonly EvictionMove[] };
 
 /** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
 type PreemptionCheck = HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
@@ -35,7 +35,7 @@ type PreemptionCheck = HostAvailability | { readonly type: 'refused'; readonly r
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const ending = endingOn(plan, unit, host);
   if ('reason' in ending) return { type: 'refused', refusal: ending };
-  const check = checkPlacedUnits(plan, unit, host);
+  const check = checkReplacedUnits(plan, unit, host);
   if (check.type === 'refused') return check;
   const evicted = check.type === 'occupied' ? check.moves.map((move) => move.unit.name) : [];
   const arriving = check.type === 'pending' ? check.units : [];
@@ -45,7 +45,7 @@ export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): Pr
 }
 
 /** Like `checkPreemption`, but ignores terminating units and resources. */
-export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
+export function checkReplacedUnits(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const { replacements, snapshot } = plan.model;
   const replaced = [...host.placed.values()].filter(
     ({ name }) => !host.incoming.has(name) && replacements.patternFor(unit, name) !== null,
@@ -56,7 +56,10 @@ export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): P
   const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host, leaving });
   if (typeof moves === 'string') {
     const pattern = replacements.patternFor(unit, first.name) ?? '';
-    const refusal = blockedBy(first.name, `is there, matches Replaces=${pattern}, and ${moves}`);
+    const refusal = refusalBlaming(
+      first.name,
+      `is there, matches Replaces=${pattern}, and ${moves}`,
+    );
     return { type: 'refused', refusal };
   }
   // Until a unit has reported a state, the leader could not tell when it has stopped.
@@ -71,14 +74,17 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refus
   const ending = new Set<string>();
   for (const glob of unit.replaces) {
     // Sorted, so that users see the same reason each time.
-    for (const name of terminatingMatches(host, glob).sort()) {
+    for (const name of terminatingUnitsMatching(host, glob).sort()) {
       if (replacements.patternFor(unit, name) === null) continue;
       if (unreadableUnits.has(name)) {
-        return blockedBy(name, `is there, matches Replaces=${glob.pattern}, and cannot be read`);
+        return refusalBlaming(
+          name,
+          `is there, matches Replaces=${glob.pattern}, and cannot be read`,
+        );
       }
       if (snapshot.assignments.get(name)?.get(host.id)?.role === 'released') {
         const what = `runs there until it runs elsewhere, and matches Replaces=${glob.pattern}`;
-        return blockedBy(name, what);
+        return refusalBlaming(name, what);
       }
       ending.add(name);
     }
@@ -125,7 +131,7 @@ function immovableReason(
 function tryMoves(
   plan: PlanState,
   { unit, host, leaving }: { unit: UnitSpec; host: Host; leaving: readonly UnitSpec[] },
-): Move[] | string {
+): EvictionMove[] | string {
   const wasThere = host.placed.has(unit.name);
   for (const { name } of leaving) removeUnit(host, name);
   addUnit(host, unit);
@@ -139,7 +145,11 @@ function tryMoves(
  * Finds other machines for a unit and the units that depend on it, without further evictions.
  * Returns null unless all of them can move. Changes nothing.
  */
-export function movesElsewhere(plan: PlanState, unit: UnitSpec, host: Host): Move[] | null {
+export function findMovesOffHost(
+  plan: PlanState,
+  unit: UnitSpec,
+  host: Host,
+): EvictionMove[] | null {
   const leaving = withFollowers(plan, [unit], host);
   if (leaving.some(({ name, requirements }) => requirements.isGlobal || plan.decided.has(name))) {
     return null;
@@ -154,9 +164,9 @@ function tryElsewhere(
   plan: PlanState,
   leaving: readonly UnitSpec[],
   from: Host,
-): Move[] | { readonly stuck: UnitSpec } {
-  const moves: Move[] = [];
-  const tried: Move[] = [];
+): EvictionMove[] | { readonly stuck: UnitSpec } {
+  const moves: EvictionMove[] = [];
+  const tried: EvictionMove[] = [];
   let stuck: UnitSpec | undefined;
   for (const group of groupsOf(plan, leaving)) {
     const to = hostFor(plan, group, from);
@@ -196,9 +206,9 @@ function areTied({ model: { affinity } }: PlanState, a: UnitSpec, b: UnitSpec): 
 function hostFor(plan: PlanState, group: readonly UnitSpec[], from: Host): Host | null {
   const [unit] = group;
   if (unit === undefined) return null;
-  return bestOf(
-    [hostsFor(plan, group)],
-    scorerFor(plan.model, { unit, planned: plannedMachine(plan.model.snapshot, unit.name) }),
+  return bestHost(
+    [candidateHostsFor(plan, group)],
+    scorerFor(plan.model, { unit, planned: rolloutPlannedMachine(plan.model.snapshot, unit.name) }),
     (host) => host !== from && groupRejectionReason(plan, group, host) === null,
   );
 }

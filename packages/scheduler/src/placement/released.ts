@@ -1,13 +1,13 @@
 import { isActive, isDown, isTrigger } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { isProven } from './arrivals.ts';
-import { isForgotten } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
+import { isAvailable } from './availability.ts';
+import { isMachineForgotten } from './plan-state.ts';
+import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { failureVerb, hasFailedOn, presentState } from '../hosts/unit-status.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { failureVerb, hasFailedOn, reportedState } from '../hosts/unit-status.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -15,7 +15,7 @@ import { copyKey } from '../hosts/copy-key.ts';
  * Keeps the record of a released copy as long as the copy may run: until its machine reports that
  * it is down. muster never starts a released copy, but its timer, socket or path unit may.
  */
-export function keepReleased(
+export function keepReleasedCopy(
   plan: PlanState,
   wanted: DesiredPlacements,
   assignment: Assignment,
@@ -24,8 +24,11 @@ export function keepReleased(
   const leaves = (reason: string): void =>
     void plan.withdrawalReasons.set(copyKey(unit, machine), reason);
   if (!plan.model.hosts.has(machine)) {
-    if (isForgotten(plan, machine)) return leaves('its machine was forgotten');
-  } else if (isDown(presentState(plan.model, unit, machine)) && !mayBeTriggered(plan, assignment)) {
+    if (isMachineForgotten(plan, machine)) return leaves('its machine was forgotten');
+  } else if (
+    isDown(reportedState(plan.model, unit, machine)) &&
+    !mayBeTriggered(plan, assignment)
+  ) {
     return leaves('it does not run there any more');
   }
   wanted.set(machine, assignment);
@@ -39,7 +42,7 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
     (peer) =>
       isTrigger(peer) &&
       snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
-      !isDown(presentState(plan.model, peer, machine)),
+      !isDown(reportedState(plan.model, peer, machine)),
   );
 }
 
@@ -48,14 +51,14 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
  * is available. If the holder has failed, a running released copy becomes the holder again. Nothing
  * happens while musterd is stopped on the holder, whose state may then be stale.
  */
-export function decideReleased(
+export function resolveReleasedCopies(
   plan: PlanState,
   { unit, wanted, holder }: { unit: UnitSpec; wanted: DesiredPlacements; holder: string },
 ): void {
   const released = [...wanted.values()].filter(({ role }) => role === 'released');
   if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
-  if (isProven(plan, unit.name, holder)) {
+  if (isAvailable(plan, unit.name, holder)) {
     for (const { machine } of released) wanted.delete(machine);
     return;
   }
@@ -68,9 +71,9 @@ export function decideReleased(
 
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
   const host = plan.model.hosts.get(machine);
-  const state = presentState(plan.model, unit.name, machine);
+  const state = reportedState(plan.model, unit.name, machine);
   if (!isSchedulable(host) || !isActive(state)) return false;
-  const copy = specOn(plan.model, unit.name, machine) ?? unit;
+  const copy = assignedSpecOn(plan.model, unit.name, machine) ?? unit;
   return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
 }
 

@@ -5,14 +5,14 @@ import type { PlanState } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { movesElsewhere } from './preempt.ts';
-import { readResourceUser } from '../hosts/previous-content.ts';
-import { isUpWith } from '../constraints/ports.ts';
+import { findMovesOffHost } from './preempt.ts';
+import { readResourceConsumer } from '../hosts/previous-content.ts';
+import { isUpWithPort } from '../constraints/ports.ts';
 import { relocate } from './place.ts';
 import {
-  hasPort,
-  portPhrase,
+  describePortConflict,
   findPortConflict,
+  hasPort,
   resourceShortage,
 } from '../hosts/host-resources.ts';
 
@@ -21,7 +21,7 @@ import {
  * enough. Otherwise the unit stays, which is better than not running. If it needs a port that
  * another unit there has, it leaves in any case, because it could not run there.
  */
-export function relocateResized(
+export function relocateIfOutgrown(
   plan: PlanState,
   { unit, host, stored }: { unit: UnitSpec; host: Host; stored: Assignment },
 ): void {
@@ -32,7 +32,7 @@ export function relocateResized(
   const portConflict = newPortConflict(plan, { unit, host, before });
   const reason = portConflict ?? growthShortage(plan, { unit, host, before });
   if (reason === null) return;
-  const moves = movesElsewhere(plan, unit, host);
+  const moves = findMovesOffHost(plan, unit, host);
   if (moves === null) {
     if (portConflict !== null) evict(plan, { unit, host, reason });
     return;
@@ -65,12 +65,12 @@ function newPortConflict(
     const theirs = stored === undefined ? null : resourcesBefore(plan, stored);
     return ports.some(
       (claim) =>
-        hasPort(theirs ?? null, claim) || isUpWith(plan.model, host, { name, claim }) === true,
+        hasPort(theirs ?? null, claim) || isUpWithPort(plan.model, host, { name, claim }) === true,
     );
   };
   const needed = { name: unit.name, requirements: { resources: { ...resources, ports } } };
   const taken = findPortConflict(host.hostResources, needed, { counts });
-  return taken && portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  return taken && describePortConflict(taken.claim, taken.by, !host.placed.has(taken.by));
 }
 
 /**
@@ -123,6 +123,6 @@ function resourcesBefore(
   { model }: PlanState,
   { unit, hash }: Assignment,
 ): Resources | null | undefined {
-  const user = readResourceUser(unit, model.snapshot.files.get(hash));
+  const user = readResourceConsumer(unit, model.snapshot.files.get(hash));
   return user === null ? undefined : user.requirements.resources;
 }

@@ -1,6 +1,6 @@
 import { isHolder, outcomeOf, runContentOf, storedFacts } from '@muster/core';
 import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
-import { answeringState, holderOf } from '../hosts/unit-status.ts';
+import { holderOf, upToDateState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
@@ -15,7 +15,7 @@ const maxRuns = 200;
  * @param all - the assignments that the unit has after this plan
  * @returns these assignments with their runs, and the `runs` record if it changes
  */
-export function decideRuns(
+export function decideJobRuns(
   plan: PlanState,
   name: string,
   all: readonly Next[],
@@ -56,17 +56,21 @@ export function decideRuns(
   return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
 }
 
-/** Whether `decideRuns` has nothing to do for this assignment, whatever state is reported. */
-export function areRunsSettled(snapshot: ClusterSnapshot, unit: Unit, next: Assignment): boolean {
+/** Whether `decideJobRuns` has nothing to do for this assignment, whatever state is reported. */
+export function areJobRunsSettled(
+  snapshot: ClusterSnapshot,
+  unit: Unit,
+  next: Assignment,
+): boolean {
   const runs = snapshot.runs.get(unit.name)?.runs ?? [];
   if (runs.some(isUndecided)) return false;
   const content = contentOf(snapshot, next);
   if (content === null) return true;
   const run = runs.findLast((each) => each.content === content);
-  return !needsRun(unit, next, run) && isSameRun(next.run, run ?? null);
+  return !needsRun(unit, next, run) && isSameJobRun(next.run, run ?? null);
 }
 
-export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
+export function isSameJobRun(a: Assignment['run'], b: Assignment['run']): boolean {
   return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
 }
 
@@ -153,7 +157,7 @@ function runWithoutOption(
   if (content === null || storedFacts(snapshot, unit.name, assignment.hash).jobContent !== content)
     return null;
   const { machine } = assignment;
-  const state = answeringState(model, unit.name, machine);
+  const state = upToDateState(model, unit.name, machine);
   const words = { done: 'succeeded', failed: 'failed', open: 'open' } as const;
   const outcome = words[state === null ? 'open' : outcomeOf(state, assignment, facts)];
   // This id is lower than that of any run which this plan starts.

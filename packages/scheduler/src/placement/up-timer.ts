@@ -2,8 +2,8 @@ import { isActive } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 
-/** When this leader first saw each invocation of a copy up, in boot-clock ms. See `runKey`. */
-export type Arrivals = ReadonlyMap<string, number>;
+/** When this leader first saw each invocation of a copy up, in boot-clock ms. See `invocationKey`. */
+export type UpSinceTimes = ReadonlyMap<string, number>;
 
 /**
  * Measures how long copies have been up, for `MinReadySec=`. Each decision has its own timer. A
@@ -16,14 +16,14 @@ export class UpTimer {
   /** When the copies that have to wait will have been up for long enough, in boot-clock ms. */
   readonly deadlines: number[] = [];
   readonly #now: number;
-  readonly #before: Arrivals | undefined;
+  readonly #before: UpSinceTimes | undefined;
 
   constructor({
     now,
     arrivals,
   }: {
     readonly now: number;
-    readonly arrivals?: Arrivals | undefined;
+    readonly arrivals?: UpSinceTimes | undefined;
   }) {
     this.#now = now;
     this.#before = arrivals;
@@ -34,10 +34,10 @@ export class UpTimer {
    * decision has seen the copy down.
    */
   hasLasted(snapshot: ClusterSnapshot, copy: Copy, ms: number): boolean {
-    return this.hasRunLasted(runKey(snapshot, copy), ms);
+    return this.hasRunLasted(invocationKey(snapshot, copy), ms);
   }
 
-  /** Like `hasLasted`, but for a key such as `runKey` returns. */
+  /** Like `hasLasted`, but for a key such as `invocationKey` returns. */
   hasRunLasted(key: string, ms: number): boolean {
     const since = this.since(key);
     if (this.#now >= since + ms) return true;
@@ -58,8 +58,8 @@ interface Copy {
   readonly machine: string | null;
 }
 
-/** Returns the key in `Arrivals` for the copy's current file and invocation. */
-export function runKey(
+/** Returns the key in `UpSinceTimes` for the copy's current file and invocation. */
+export function invocationKey(
   { units, assignments, states }: ClusterSnapshot,
   { unit, machine }: Copy,
 ): string {

@@ -1,7 +1,7 @@
 import { isActive, isHolder } from '@muster/core';
 import type { Assignment, RequestedMove } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
-import { presentState } from '../hosts/unit-status.ts';
+import { reportedState } from '../hosts/unit-status.ts';
 import { assignmentsOf } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 
@@ -24,7 +24,7 @@ export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): b
   if (stored !== undefined) {
     const key = copyKey(unit, machine);
     const hasTurn = plan.turns.has(key) || plan.credentialTurns.has(key);
-    if (hasTurn) return isMarked || isActive(presentState(model, unit, machine));
+    if (hasTurn) return isMarked || isActive(reportedState(model, unit, machine));
     return isMarked && stored.restarts === next.restarts && stored.incarnation === next.incarnation;
   }
   // A `stop-first` move has removed the unit's state, so ask the move whether the unit was up.
@@ -33,7 +33,7 @@ export function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): b
   return (
     isMarked ||
     earlier.some((each) => {
-      const state = presentState(model, unit, each.machine);
+      const state = reportedState(model, unit, each.machine);
       // A lost machine has no states. Assume that its launched services were up.
       return state === null
         ? each.desiredState === 'launched' && spec?.endsWhenDone !== true

@@ -6,7 +6,7 @@ import { planPlacements } from './plan-placements.ts';
 import type { Plan } from '../placement/plan.ts';
 
 /** The first part in which an incremental plan differs from a plan computed from scratch. */
-export interface Difference {
+export interface PlanDifference {
   /** The plan from scratch, which is the correct one. */
   readonly plan: Plan;
   readonly part: string;
@@ -29,7 +29,7 @@ export function planFromScratch(
 const maxShown = 300;
 
 /** Returns the first difference between two plans, or null if they are equal. */
-export function difference(plan: Plan, correct: Plan): Difference | null {
+export function findPlanDifference(plan: Plan, correct: Plan): PlanDifference | null {
   const before = partsOf(plan);
   for (const [part, wanted] of partsOf(correct)) {
     const had = before.get(part) ?? '';

@@ -9,9 +9,13 @@ import type {
 import { limitsIn, ownerOf } from '@muster/core/confinement';
 import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { keptReason } from '../model/kept-units.ts';
+import { keptSinceRestoreReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
-import { isAnyWaiting, presentContent, withStickyOf } from '../model/rolling-units.ts';
+import {
+  hasCopyAwaitingTurn,
+  withAssignedFile,
+  withPendingSticky,
+} from '../model/rolling-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import {
@@ -24,24 +28,24 @@ import {
   removeUnit,
 } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, OwnHost } from '../hosts/host.ts';
+import type { Host, MutableHost } from '../hosts/host.ts';
 import { HostIndex } from '../model/host-index.ts';
 import type { Model } from '../model/model.ts';
 import { AffinityGraph } from '../constraints/affinity-graph.ts';
 import { ReplacementGraph } from '../constraints/replacement-graph.ts';
-import { portUsers } from '../hosts/host-resources.ts';
-import { hasFailureToHandle } from '../placement/failures.ts';
+import { unitsSharingPorts } from '../hosts/host-resources.ts';
+import { needsRescheduleDecision } from '../placement/failures.ts';
 import { loadScorer } from '../selection/score.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import { GroupCounts } from '../model/group-counts.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
-import { hasRestartToHandle } from '../turns/check-restarts.ts';
-import { allocatePreviousContent } from '../hosts/previous-content.ts';
+import { needsCheckRestartDecision } from '../turns/check-restarts.ts';
+import { allocateForOldUnitFiles } from '../hosts/previous-content.ts';
 
 /** Builds the model of a snapshot from scratch, and updates the cache of parsed unit files. */
 export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Model {
   for (const name of cache.keys()) if (!snapshot.units.has(name)) cache.delete(name);
-  return new IncrementalModel(cache).update(snapshot, allRecordsOf(snapshot));
+  return new IncrementalModel(cache).update(snapshot, allRecordsAsChanged(snapshot));
 }
 
 /**
@@ -51,7 +55,7 @@ export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Mod
 export class IncrementalModel {
   readonly #cache: UnitSpecCache;
   readonly #index = new HostIndex();
-  readonly #hosts = new Map<string, OwnHost>();
+  readonly #hosts = new Map<string, MutableHost>();
   readonly #groupCounts = new GroupCounts(this.#hosts, this.#index);
   readonly #specs = new Map<string, UnitSpec>();
   readonly #affinity = new AffinityGraph(this.#specs);
@@ -183,7 +187,7 @@ export class IncrementalModel {
     if (!isKept && !this.#kept.has(name)) return;
     toggle(this.#kept, name, isKept);
     this.#updateUnreadable(name);
-    const why = this.#unreadableUnits.get(name) ?? keptReason(snapshot, name);
+    const why = this.#unreadableUnits.get(name) ?? keptSinceRestoreReason(snapshot, name);
     if (why !== null) this.#unreadableUnits.set(name, why);
     this.#markDirty(name);
   }
@@ -259,7 +263,7 @@ export class IncrementalModel {
     this.#affinity.setWanted(name, unit !== undefined && unit.desiredState !== 'inactive');
     const template = templateOf(name);
     if (template !== null) this.#instances.set(template, name, unit !== undefined);
-    const present = unit === undefined ? undefined : presentContent(unit, snapshot);
+    const present = unit === undefined ? undefined : withAssignedFile(unit, snapshot);
     const read = present && readUnitSpec(present, snapshot, this.#cache);
     this.#readPending(snapshot, name);
     if (unit === undefined) this.#cache.delete(name);
@@ -267,7 +271,8 @@ export class IncrementalModel {
     else this.#unreadableFiles.delete(name);
     this.#updateUnreadable(name);
     this.#markDirty(name);
-    const spec = typeof read === 'object' ? withStickyOf(this.#pending.get(name), read) : undefined;
+    const spec =
+      typeof read === 'object' ? withPendingSticky(this.#pending.get(name), read) : undefined;
     // Skip a unit whose spec is unchanged, unless a rolling change gives its copies different
     // files.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
@@ -279,7 +284,7 @@ export class IncrementalModel {
   #readPending(snapshot: ClusterSnapshot, name: string): void {
     const unit = snapshot.units.get(name);
     const next =
-      unit !== undefined && isAnyWaiting(unit, snapshot)
+      unit !== undefined && hasCopyAwaitingTurn(unit, snapshot)
         ? readUnitSpec(unit, snapshot, this.#pendingCache)
         : undefined;
     if (typeof next === 'object') this.#pending.set(name, next);
@@ -327,11 +332,11 @@ export class IncrementalModel {
     const host = this.#hosts.get(machine);
     if (host === undefined) return this.#updateAbsence(machine);
     const before = host.placed.get(name);
-    const rivals = portUsers(host.hostResources, name);
+    const rivals = unitsSharingPorts(host.hostResources, name);
     updateHostContents(host, snapshot, { name, unit: this.#specs.get(name) });
     if (hasOtherContent(snapshot, name, machine)) this.#outdated.add(name);
     // A unit's state can decide who keeps a port, so check the units with the same port again.
-    rivals.push(...portUsers(host.hostResources, name));
+    rivals.push(...unitsSharingPorts(host.hostResources, name));
     for (const rival of rivals) this.#dirty.add(rival);
     const now = host.placed.get(name);
     if (now !== before) this.#markNeighboursDirty(host, [before, now]);
@@ -378,8 +383,8 @@ export class IncrementalModel {
       toggle(this.#orphans, name, unit === undefined && isKnown);
     }
     for (const name of this.#dirtyFailures) {
-      toggle(this.#failing, name, hasFailureToHandle(model, name));
-      toggle(this.#unhealthy, name, hasRestartToHandle(model, name));
+      toggle(this.#failing, name, needsRescheduleDecision(model, name));
+      toggle(this.#unhealthy, name, needsCheckRestartDecision(model, name));
     }
     this.#dirty.clear();
     this.#dirtyFailures.clear();
@@ -400,7 +405,7 @@ function toggle<T>(set: Set<T>, item: T, isIn: boolean): void {
 }
 
 /** Marks all records of a snapshot as changed, for a model that has none of them yet. */
-export function allRecordsOf(snapshot: ClusterSnapshot): ChangedRecords {
+export function allRecordsAsChanged(snapshot: ClusterSnapshot): ChangedRecords {
   const { units, placements, machines, settings, maintenance, assignments, states } = snapshot;
   return {
     isAll: true,
@@ -471,7 +476,7 @@ function updateHostContents(
   else removeUnit(host, name);
   if (isKnown && !holds) markTerminating(host, name, unit ?? null);
   else markTerminated(host, name);
-  allocatePreviousContent(host.hostResources, snapshot, { unit: name, machine: host.id });
+  allocateForOldUnitFiles(host.hostResources, snapshot, { unit: name, machine: host.id });
   host.index.resourcesChanged(host);
 }
 

@@ -6,8 +6,8 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { unfitReason } from '../placement/evict.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { failuresOf } from '../placement/failures.ts';
-import { areRunsSettled } from '../placement/runs.ts';
+import { storedFailuresOf } from '../placement/failures.ts';
+import { areJobRunsSettled } from '../placement/runs.ts';
 
 /**
  * Whether a plan can skip the unit, unless one of its `MachineOf=` peers moves. Most units are
@@ -25,7 +25,7 @@ export function isSettled(model: Model, unit: Unit): boolean {
   }
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   const machines = stored.map(({ machine, role }) => ({ machine, role })).sort(byMachine);
-  const failures = failuresOf(model, name);
+  const failures = storedFailuresOf(model, name);
   if (!isSamePlacement(snapshot.placements.get(name), { machines, failures })) return false;
   if (!isWanted(unit)) return machines.length === 0;
   if (spec.requirements.isSticky !== snapshot.homes.has(name)) return false;
@@ -65,7 +65,7 @@ function mayStay(
       assignment,
       assignmentFor(model, unit, { place: assignment, stored: assignment }),
     ) &&
-    areRunsSettled(model.snapshot, unit, assignment) &&
+    areJobRunsSettled(model.snapshot, unit, assignment) &&
     unfitReason(model, spec, host) === null
   );
 }

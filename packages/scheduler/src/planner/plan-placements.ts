@@ -1,30 +1,30 @@
 import { predecessorsOf } from '@muster/core';
 import type { Assignment, Refusal, Unit } from '@muster/core';
-import { changeWrites, reviewChanges } from '../changes/plan-changes.ts';
-import { recordChange } from '../placement/changes.ts';
-import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
+import { evaluateRollingChanges, planChangeRecordWrites } from '../changes/plan-changes.ts';
+import { addPlacementChange } from '../placement/changes.ts';
+import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import type { Plan, PlanOptions, Relocation } from '../placement/plan.ts';
-import { startTermination, addUnit } from '../hosts/host.ts';
+import { addUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
-import { hasArrived, holderOf, isWanted } from '../hosts/unit-status.ts';
+import { evictFailedUnits, evictUnfitUnits, preemptInPlace } from '../placement/evict.ts';
+import { hasReachedDesiredState, holderOf, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { refusalsOf } from '../placement/choose-host.ts';
+import { collectRefusals } from '../placement/choose-host.ts';
 import { placeUnit } from '../placement/place.ts';
 import { placementOrder } from '../placement/placement-order.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { isFull } from '../constraints/resources.ts';
-import { keepReleased, decideReleased } from '../placement/released.ts';
+import { isHostTooFull } from '../constraints/resources.ts';
+import { keepReleasedCopy, resolveReleasedCopies } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
-import type { SteadyUsers } from '../turns/steady-users.ts';
+import type { CredentialUserCache } from '../turns/credential-user-cache.ts';
 import { decideCheckRestarts } from '../turns/check-restarts.ts';
 import { continueMoves } from '../moves/move-progress.ts';
-import { prepareHeir } from '../moves/successors.ts';
-import { pausedForReboots } from '../reboots/pause-jobs.ts';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { prepareRenamedUnit } from '../moves/successors.ts';
+import { copiesPausedForReboots } from '../reboots/pause-jobs.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 
 /**
@@ -35,7 +35,7 @@ import { UpTimer } from '../placement/up-timer.ts';
 export function planPlacements(
   model: Model,
   options: PlanOptions,
-  steady: SteadyUsers | null = null,
+  steady: CredentialUserCache | null = null,
 ): Plan {
   const relocations = unfinishedRelocations(model, options.relocations ?? new Map());
   const { now, observedConditions } = options;
@@ -53,7 +53,7 @@ export function planPlacements(
     activeMoves: new Map(),
     movePlacements: new Map(),
     successors: new Map(),
-    paused: new Set(pausedForReboots(model)),
+    paused: new Set(copiesPausedForReboots(model)),
     retainedCopies: new Set(),
     turns: new Set(),
     canaries: new Set(),
@@ -66,13 +66,13 @@ export function planPlacements(
     deadlines: [...failing.deadlines],
   };
   withdrawDestroyed(plan);
-  const reviews = reviewChanges(plan);
+  const reviews = evaluateRollingChanges(plan);
   const moves = continueMoves(plan);
   const rolling = decideTurns(plan, steady);
   decideCheckRestarts(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
-  evictUnfit(plan, toDecide);
-  evictFailed(plan, toDecide);
+  evictUnfitUnits(plan, toDecide);
+  evictFailedUnits(plan, toDecide);
   for (const unit of toDecide) preemptInPlace(plan, unit);
   applyTurns(plan);
   const { maxChanges = Infinity } = options;
@@ -84,7 +84,7 @@ export function planPlacements(
   const wakeAt = deadlines.length === 0 ? null : deadlines.reduce((a, b) => Math.min(a, b));
   const { cycles } = model.replacements;
   return {
-    ...changeWrites(plan, reviews),
+    ...planChangeRecordWrites(plan, reviews),
     changes,
     unplaced,
     relocations,
@@ -105,7 +105,7 @@ function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
 }
 
 /** Whether a present machine has an assignment of the unit, other than for a released copy. */
-function isHeld({ snapshot, hosts }: Model, name: string): boolean {
+function isAssigned({ snapshot, hosts }: Model, name: string): boolean {
   const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return assignments.some((a) => a.role === 'holder' && hosts.has(a.machine));
 }
@@ -118,7 +118,7 @@ function unfinishedRelocations(
   return new Map(
     [...before].filter(([name]) => {
       const unit = model.snapshot.units.get(name);
-      return unit !== undefined && unit.desiredState !== 'inactive' && !isHeld(model, name);
+      return unit !== undefined && unit.desiredState !== 'inactive' && !isAssigned(model, name);
     }),
   );
 }
@@ -140,7 +140,7 @@ function unitsToDecide(plan: PlanState): Unit[] {
     ...failing.recovered,
     ...moved,
     ...[...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused].map(
-      (copy) => copyOf(copy).unit,
+      (copy) => parseCopyKey(copy).unit,
     ),
   ]);
   // The loop also visits names that are added to the set meanwhile.
@@ -153,13 +153,13 @@ function unitsToDecide(plan: PlanState): Unit[] {
 function withdrawDestroyed(plan: PlanState): void {
   const { orphans, unreadableUnits } = plan.model;
   for (const name of [...orphans].sort()) {
-    if (!unreadableUnits.has(name)) recordChange(plan, name, new Map());
+    if (!unreadableUnits.has(name)) addPlacementChange(plan, name, new Map());
   }
 }
 
 function decideUnit(plan: PlanState, unit: Unit): void {
   plan.decided.add(unit.name);
-  prepareHeir(plan, unit.name);
+  prepareRenamedUnit(plan, unit.name);
   const spec = plan.renewing.get(unit.name) ?? plan.model.specs.get(unit.name);
   if (spec === undefined || plan.model.unreadableUnits.has(unit.name)) {
     const reason = plan.model.unreadableUnits.get(unit.name) ?? 'its record does not parse';
@@ -167,7 +167,7 @@ function decideUnit(plan: PlanState, unit: Unit): void {
     return;
   }
   if (!isWanted(unit)) {
-    recordChange(plan, unit.name, new Map());
+    addPlacementChange(plan, unit.name, new Map());
   } else if (spec.requirements.isGlobal) {
     decideGlobal(plan, spec);
   } else {
@@ -181,7 +181,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   for (const assignment of assignmentsOf(plan, unit.name)) {
     if (assignment.isLeaving === true) continue;
     const host = model.hosts.get(assignment.machine);
-    if (host === undefined && isForgotten(plan, assignment.machine)) {
+    if (host === undefined && isMachineForgotten(plan, assignment.machine)) {
       plan.withdrawalReasons.set(
         copyKey(unit.name, assignment.machine),
         'its machine was forgotten',
@@ -197,7 +197,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
     // Use the quick check first. The reason is needed only if no machine takes the unit.
-    if (unit.replaces.length === 0 && isFull(unit, host)) continue;
+    if (unit.replaces.length === 0 && isHostTooFull(unit, host)) continue;
     if (refuse(host) !== null) continue;
     addUnit(host, unit);
     wanted.set(host.id, { machine: host.id, role: 'holder', reason: 'global unit' });
@@ -206,23 +206,23 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
     plan.unplaced.push({
       unit: unit.name,
       reason: 'no machine matches',
-      machines: refusalsOf(plan, unit.name, refuse),
+      machines: collectRefusals(plan, unit.name, refuse),
     });
   }
-  recordChange(plan, unit.name, wanted);
+  addPlacementChange(plan, unit.name, wanted);
 }
 
 function decideSingle(plan: PlanState, unit: UnitSpec): void {
   const { model } = plan;
   const movePlacements = plan.movePlacements.get(unit.name);
-  if (movePlacements !== undefined) return recordChange(plan, unit.name, movePlacements);
+  if (movePlacements !== undefined) return addPlacementChange(plan, unit.name, movePlacements);
   const wanted: DesiredPlacements = new Map();
   const current = assignmentsOf(plan, unit.name);
   let absentHolder: Assignment | null = null;
   for (const assignment of current) {
     if (assignment.isLeaving === true || assignment.role === 'successor') continue;
     const host = model.hosts.get(assignment.machine);
-    if (assignment.role === 'released') keepReleased(plan, wanted, assignment);
+    if (assignment.role === 'released') keepReleasedCopy(plan, wanted, assignment);
     else if (host?.placed.has(unit.name) === true) wanted.set(assignment.machine, assignment);
     else if (host === undefined) {
       absentHolder = assignment;
@@ -233,13 +233,13 @@ function decideSingle(plan: PlanState, unit: UnitSpec): void {
   if (holder === undefined || (absentHolder !== null && holder.machine === absentHolder.machine)) {
     placeUnit(plan, { unit, wanted, absentHolder });
   } else {
-    decideReleased(plan, { unit, wanted, holder: holder.machine });
+    resolveReleasedCopies(plan, { unit, wanted, holder: holder.machine });
   }
   const move = plan.successors.get(unit.name);
   if (move !== undefined && !wanted.has(move.to)) {
     wanted.set(move.to, { machine: move.to, role: 'successor', reason: move.reason });
   }
-  recordChange(plan, unit.name, wanted);
+  addPlacementChange(plan, unit.name, wanted);
 }
 
 /**
@@ -254,7 +254,7 @@ function keepOneHolder(
   const holders = [...wanted.values()].filter((place) => place.role === 'holder');
   const { hosts, specs } = plan.model;
   const kept =
-    holders.find((place) => hasArrived(plan.model, name, place.machine)) ??
+    holders.find((place) => hasReachedDesiredState(plan.model, name, place.machine)) ??
     holders.find((place) => hosts.has(place.machine)) ??
     holders[0];
   for (const other of holders) {

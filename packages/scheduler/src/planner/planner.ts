@@ -1,13 +1,13 @@
 import type { ClusterView } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { allRecordsOf, IncrementalModel } from './incremental-model.ts';
-import { difference, planFromScratch } from './full-plan.ts';
-import type { Difference } from './full-plan.ts';
+import { allRecordsAsChanged, IncrementalModel } from './incremental-model.ts';
+import { findPlanDifference, planFromScratch } from './full-plan.ts';
+import type { PlanDifference } from './full-plan.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import { planPlacements } from './plan-placements.ts';
 import { AddressPlanner } from '../addresses/address-planner.ts';
-import { SteadyUsers } from '../turns/steady-users.ts';
+import { CredentialUserCache } from '../turns/credential-user-cache.ts';
 
 /** The most units for a full self-check. Planning this many takes well under a second. */
 const maxFullCheck = 20_000;
@@ -17,7 +17,7 @@ const partialCheck = 5_000;
 /** Makes plans from one view of the cluster. Each costs only as much as has changed. */
 export class Planner {
   readonly addresses = new AddressPlanner();
-  /** The timer units with changed records. `TimerUpdates` removes those that it has handled. */
+  /** The timer units with changed records. `TimerController` removes those that it has handled. */
   readonly openTimers = new Set<string>();
   readonly #view: Pick<ClusterView, 'snapshot' | 'changed'>;
   readonly #cache: UnitSpecCache;
@@ -25,7 +25,7 @@ export class Planner {
   #checkedTo = 0;
   /** Null before the first read, and after a read or a self-check has failed. */
   #incremental: IncrementalModel | null = null;
-  #steady: SteadyUsers | null = null;
+  #steady: CredentialUserCache | null = null;
 
   /** @param cache - may be reused with the next view */
   constructor(view: Pick<ClusterView, 'snapshot' | 'changed'>, cache: UnitSpecCache) {
@@ -43,10 +43,10 @@ export class Planner {
     const known = changed.isAll ? null : this.#incremental;
     this.#incremental = null;
     const incremental = known ?? this.#begin(snapshot);
-    const records = known === null ? allRecordsOf(snapshot) : changed;
+    const records = known === null ? allRecordsAsChanged(snapshot) : changed;
     const model = incremental.update(snapshot, records);
     this.addresses.note(model, records);
-    this.#steady = SteadyUsers.update(this.#steady, model, records);
+    this.#steady = CredentialUserCache.update(this.#steady, model, records);
     const stored = known === null ? snapshot.timers.keys() : [];
     for (const names of [stored, records.units, records.states.keys()])
       for (const name of names) if (name.endsWith('.timer')) this.openTimers.add(name);
@@ -64,8 +64,8 @@ export class Planner {
    * differ. In large clusters a full check would take too long, so each call rechecks only some
    * units, on the incremental model. That finds only units that are wrongly taken as settled.
    */
-  check(model: Model, options: PlanOptions, plan: Plan): Difference | null {
-    const found = difference(plan, this.#planFromScratch(model, options));
+  check(model: Model, options: PlanOptions, plan: Plan): PlanDifference | null {
+    const found = findPlanDifference(plan, this.#planFromScratch(model, options));
     if (found !== null) this.#incremental = null;
     return found;
   }

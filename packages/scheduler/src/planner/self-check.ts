@@ -19,7 +19,7 @@ const minPauseFactor = 500;
  * Compares a plan with one from scratch every few minutes. They should always be equal. If not, the
  * plan from scratch is used, and the difference is logged and counted.
  */
-export class SelfCheck {
+export class PlanSelfCheck {
   readonly #options: PlanCheckOptions;
   /** When the next check is due, in boot-clock ms. */
   #next: number;

@@ -1,7 +1,7 @@
 import { rebootFacts } from '@muster/core';
 import type { RebootTask } from '@muster/core';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
-import { decideStep } from './steps.ts';
+import { decideRebootStep } from './steps.ts';
 
 /**
  * Decides the next step of each reboot: first of those in progress, then of the waiting ones in
@@ -18,7 +18,7 @@ export function decideReboots(context: RebootContext): (Reboot & RebootDecision)
   const decided = underWay.map((reboot) => {
     return {
       ...reboot,
-      ...decideStep(
+      ...decideRebootStep(
         context,
         reboot,
         underWay.filter((other) => other !== reboot),
@@ -33,7 +33,7 @@ export function decideReboots(context: RebootContext): (Reboot & RebootDecision)
       isRetry(reboot) && underWay.some(({ task }) => task.group === reboot.task.group);
     const decision: RebootDecision = hasToYield
       ? { why: 'it was given up lately, and comes last' }
-      : decideStep(context, reboot, underWay);
+      : decideRebootStep(context, reboot, underWay);
     decided.push({ ...reboot, ...decision });
     if (decision.next?.state === 'draining') underWay.push({ ...reboot, task: decision.next });
   }

@@ -2,7 +2,7 @@ import { leaseBoundUnit, turnHolder } from '@muster/core/recovery';
 import type { Reboot, RebootContext } from './context.ts';
 
 /** The blocker that is reported until the members of etcd have been probed. */
-export const membersUnknown = 'it is not known yet which members of etcd answer';
+export const etcdMembersUnknownReason = 'it is not known yet which members of etcd answer';
 
 /**
  * Returns why rebooting this machine now would endanger etcd. Null if it would not, or if the
@@ -10,7 +10,7 @@ export const membersUnknown = 'it is not known yet which members of etcd answer'
  * @param others - the other reboots in progress, in any group
  * @param leaving - units that the drain will move to other machines
  */
-export function etcdObstacle(
+export function etcdRebootBlocker(
   context: RebootContext,
   { id, task }: Reboot,
   others: readonly Reboot[],
@@ -21,7 +21,7 @@ export function etcdObstacle(
   if (here === undefined) return 'it has not said yet whether a member of etcd runs there';
   if (here.length === 0) return null;
   const voters = context.members()?.filter(({ isLearner }) => !isLearner);
-  if (voters === undefined) return membersUnknown;
+  if (voters === undefined) return etcdMembersUnknownReason;
   const holder = turnHolder(snapshot.serverTurn);
   if (holder !== null) return `${holder} has the turn to maintain its member of etcd`;
   const rest = voters.filter((member) => !here.includes(member.id));

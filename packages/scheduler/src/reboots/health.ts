@@ -1,25 +1,25 @@
 import { anyOtherVersion } from '@muster/core';
 import type { MachineSystem, RebootTask } from '@muster/core';
 import {
-  checkStatusOn,
   conditionOn,
-  hasArrived,
   hasFailedOn,
-  hasFinished,
+  hasJobFinished,
+  hasReachedDesiredState,
+  healthStatusOn,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
-import { membersUnknown } from './etcd-rule.ts';
+import { etcdMembersUnknownReason } from './etcd-rule.ts';
 
 /** Returns why a machine is unhealthy after its reboot, or null if it is healthy. */
-export function ailment(context: RebootContext, reboot: Reboot): string | null {
+export function healthProblemAfterReboot(context: RebootContext, reboot: Reboot): string | null {
   const machine = context.model.snapshot.machines.get(reboot.id);
   if (machine === undefined) return 'it is absent';
   if (machine.awaySince !== null) return 'musterd was stopped there';
   return (
-    systemAilment(machine.system, reboot.task) ??
-    unitAilment(context.model, reboot) ??
-    memberAilment(context, reboot.task)
+    systemProblem(machine.system, reboot.task) ??
+    unitProblem(context.model, reboot) ??
+    etcdMemberProblem(context, reboot.task)
   );
 }
 
@@ -30,7 +30,7 @@ export function failedUnits(model: Model, id: string): readonly string[] | null 
   return [...ofHost, ...unitsOn(model, id).filter((name) => isFailing(model, name, id))];
 }
 
-function systemAilment(system: MachineSystem | undefined, task: RebootTask): string | null {
+function systemProblem(system: MachineSystem | undefined, task: RebootTask): string | null {
   if (system?.failedUnits === undefined) return 'it has not reported on its system yet';
   const {
     version = 'an unknown version',
@@ -54,24 +54,24 @@ function systemAilment(system: MachineSystem | undefined, task: RebootTask): str
   return failed === undefined ? null : `${failed} of the host has failed, it had not before`;
 }
 
-function unitAilment(model: Model, { id, task }: Reboot): string | null {
+function unitProblem(model: Model, { id, task }: Reboot): string | null {
   const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
   const failed = names.find((name) => isFailing(model, name, id));
   if (failed !== undefined) {
-    const isUnhealthy = checkStatusOn(model, failed, id) === 'failing';
+    const isUnhealthy = healthStatusOn(model, failed, id) === 'failing';
     return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
   }
-  const starting = names.find((name) => !hasArrived(model, name, id));
+  const starting = names.find((name) => !hasReachedDesiredState(model, name, id));
   return starting === undefined ? null : `${starting} is not up yet`;
 }
 
-function memberAilment(
+function etcdMemberProblem(
   { members }: RebootContext,
   { etcdMembers = [] }: RebootTask,
 ): string | null {
   if (etcdMembers.length === 0) return null;
   const all = members();
-  if (all === null) return membersUnknown;
+  if (all === null) return etcdMembersUnknownReason;
   const silent = all.find(({ id, answers }) => etcdMembers.includes(id) && !answers);
   return silent === undefined
     ? null
@@ -88,6 +88,6 @@ function unitsOn({ hosts }: Model, id: string): string[] {
  */
 function isFailing(model: Model, name: string, id: string): boolean {
   const condition = conditionOn(model, name, id);
-  if (condition === 'skipped') return !hasFinished(model, name, id);
+  if (condition === 'skipped') return !hasJobFinished(model, name, id);
   return condition === 'restarting' || hasFailedOn(model, name, id);
 }

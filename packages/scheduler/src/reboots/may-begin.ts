@@ -6,10 +6,10 @@ import {
   windowState,
 } from '@muster/core';
 import type { Reboot, RebootContext } from './context.ts';
-import { ailment } from './health.ts';
+import { healthProblemAfterReboot } from './health.ts';
 
 /** Returns why an OS update may not reboot the machine now. Null for a reboot by a user. */
-export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboot): string | null {
+export function osUpdateBlocker({ model, at }: RebootContext, { id, task }: Reboot): string | null {
   if (task.isUpdate !== true) return null;
   const group = model.snapshot.updateGroups.get(task.group);
   if (group === undefined) return `updates are off for the group ${task.group}`;
@@ -24,7 +24,7 @@ export function updateObstacle({ model, at }: RebootContext, { id, task }: Reboo
  * Returns why a machine may not be taken out of service now, ignoring etcd and its units.
  * @param others - the other reboots in progress
  */
-export function beginObstacle(
+export function rebootStartBlocker(
   context: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
@@ -35,13 +35,13 @@ export function beginObstacle(
   if (machine.awaySince !== null) return 'musterd was stopped there';
   if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
   return (
-    updateObstacle(context, reboot) ??
-    groupObstacle(context, reboot, others) ??
-    clusterObstacle(context, others)
+    osUpdateBlocker(context, reboot) ??
+    groupBlocker(context, reboot, others) ??
+    clusterBlocker(context, others)
   );
 }
 
-function groupObstacle(
+function groupBlocker(
   context: RebootContext,
   reboot: Reboot,
   all: readonly Reboot[],
@@ -51,8 +51,8 @@ function groupObstacle(
   const [first] = others;
   // A repeated reboot already has its slot. Two unhealthy machines must not block each other.
   if (first === undefined || isRepeated === true) return null;
-  const unwell = others.find((other) => isUnwell(context, other));
-  if (unwell !== undefined) return `${unwell.id} is not well`;
+  const unhealthy = others.find((other) => isUnhealthy(context, other));
+  if (unhealthy !== undefined) return `${unhealthy.id} is not well`;
   const elsewhere = others.find(({ task }) => task.zone !== zone);
   if (elsewhere !== undefined)
     return `its zone ${zone ?? '(none)'} comes after zone ${elsewhere.task.zone ?? '(none)'}`;
@@ -64,12 +64,12 @@ function groupObstacle(
   return isAlone ? `${first.id} comes first: a new version goes to one machine alone` : null;
 }
 
-function isUnwell(context: RebootContext, reboot: Reboot): boolean {
+function isUnhealthy(context: RebootContext, reboot: Reboot): boolean {
   const { problem, isRepeated, state } = reboot.task;
   return (
     problem !== undefined ||
     isRepeated === true ||
-    (state === 'checking' && ailment(context, reboot) !== null)
+    (state === 'checking' && healthProblemAfterReboot(context, reboot) !== null)
   );
 }
 
@@ -92,7 +92,7 @@ function isFirstWithVersion(
   return true;
 }
 
-function clusterObstacle(
+function clusterBlocker(
   { model: { snapshot } }: RebootContext,
   others: readonly Reboot[],
 ): string | null {

@@ -1,18 +1,22 @@
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { Model } from '../model/model.ts';
-import { nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
-import type { Pause } from '../moves/triggered-jobs.ts';
+import { nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
+import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 
 /** Returns the next step in pausing the jobs that stay on a machine during its reboot. */
-export function pauseForReboot(model: Model, id: string, awaitsServices = true): Pause {
-  return nextPause(model, triggeredJobs(model, model.assigned.get(id) ?? [], id), awaitsServices);
+export function pauseJobsForReboot(model: Model, id: string, awaitsServices = true): JobPauseStep {
+  return nextJobPauseStep(
+    model,
+    triggeredJobs(model, model.assigned.get(id) ?? [], id),
+    awaitsServices,
+  );
 }
 
 /** The copies that are paused because their machine is about to reboot. */
-export function pausedForReboots(model: Model): CopyKey[] {
+export function copiesPausedForReboots(model: Model): CopyKey[] {
   return [...model.snapshot.maintenance.values()].flatMap(({ machine, task }) => {
     if (task?.type !== 'reboot' || task.pausesJobs !== true) return [];
-    return pauseForReboot(model, machine).copies.map(({ unit }) => copyKey(unit, machine));
+    return pauseJobsForReboot(model, machine).copies.map(({ unit }) => copyKey(unit, machine));
   });
 }

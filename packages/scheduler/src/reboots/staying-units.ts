@@ -1,12 +1,12 @@
 import { activityOf, movesUnderWay } from '@muster/core';
 import type { StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { presentState } from '../hosts/unit-status.ts';
+import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupsOn } from '../moves/departure.ts';
-import type { Departure } from '../moves/departure.ts';
-import { DownBudget, unspent } from '../moves/down-budget.ts';
-import { endingUnits } from '../moves/successors.ts';
+import { affinityGroupsOn, decideMove } from '../moves/decide-move.ts';
+import type { MoveDecision } from '../moves/decide-move.ts';
+import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { stoppingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
 import { allMoves, unitsStoppedBy } from '../model/stored-moves.ts';
@@ -16,16 +16,16 @@ interface Forecast {
   /** The units that would go to other machines. */
   readonly leaving: ReadonlySet<string>;
   /** Why one of the remaining units would then block the reboot. Null if none would. */
-  readonly obstacle: string | null;
+  readonly blocker: string | null;
 }
 
 const wayOut = 'a reboot with --force stops it nevertheless';
 
 /**
  * Returns which unit blocks a machine's reboot, or null if nothing more can move and the rest may
- * go down. Jobs that have a trigger are left to `pauseForReboot`.
+ * go down. Jobs that have a trigger are left to `pauseJobsForReboot`.
  */
-export function unitObstacle(model: Model, { id, task }: Reboot): string | null {
+export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | null {
   const host = model.hosts.get(id);
   if (host === undefined) return 'it is absent';
   const isForced = task.isForced === true;
@@ -33,9 +33,9 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   const { snapshot } = model;
   const move = movesUnderWay(snapshot.moves).find(isHere) ?? snapshot.rebalance?.moves.find(isHere);
   if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
-  const kept = isForced ? null : keptObstacle(model, id);
+  const kept = isForced ? null : keptBlocker(model, id);
   if (kept !== null) return kept;
-  const [ending] = endingUnits(model, host);
+  const [ending] = stoppingUnits(model, host);
   if (ending !== undefined && !isForced) return `${ending}: it has not ended there yet`;
   const failed = new Map(Object.entries(task.failed ?? {}));
   const { departures, budget } = departuresFrom(model, host, isForced);
@@ -58,30 +58,30 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   return isForced ? null : unpausable(model, host, new Set());
 }
 
-export function forecast(model: Model, { id, task }: Reboot): Forecast {
+export function forecastDrain(model: Model, { id, task }: Reboot): Forecast {
   const host = model.hosts.get(id);
-  if (host === undefined) return { leaving: new Set(), obstacle: null };
+  if (host === undefined) return { leaving: new Set(), blocker: null };
   const isForced = task.isForced === true;
   const { departures, budget } = departuresFrom(model, host, isForced);
   const mayGo = departures.filter(({ type }) => type === 'goes' || type === 'waits');
   const names = mayGo.flatMap(({ group }) => group.map(({ name }) => name));
   const leaving = new Set(model.hosts.size > 1 ? names : []);
   const staying = { id, budget, leaving, jobs: jobsOn(model, host) };
-  if (isForced) return { leaving, obstacle: null };
+  if (isForced) return { leaving, blocker: null };
   const [refusal] = departures.flatMap((each) => refusalOf(each, staying) ?? []);
-  const obstacle = keptObstacle(model, id) ?? refusal ?? unpausable(model, host, leaving);
-  return { leaving, obstacle };
+  const blocker = keptBlocker(model, id) ?? refusal ?? unpausable(model, host, leaving);
+  return { leaving, blocker };
 }
 
 /** A kept unit blocks a reboot, because it would come back as the backup has it, or not at all. */
-function keptObstacle(model: Model, id: string): string | null {
-  const name = [...model.kept].sort().find((each) => presentState(model, each, id)?.kept);
+function keptBlocker(model: Model, id: string): string | null {
+  const name = [...model.kept].sort().find((each) => reportedState(model, each, id)?.kept);
   return name === undefined ? null : `${name}: it is kept there since a restore; ${wayOut}`;
 }
 
 /** Whether a unit is starting, which includes a running oneshot. */
 export function isStarting(model: Model, name: string, id: string): boolean {
-  const state = presentState(model, name, id);
+  const state = reportedState(model, name, id);
   return state !== null && activityOf(state) === 'starting';
 }
 
@@ -94,12 +94,12 @@ function departuresFrom(
   model: Model,
   host: Host,
   isForced: boolean,
-): { readonly departures: readonly Departure[]; readonly budget: DownBudget } {
+): { readonly departures: readonly MoveDecision[]; readonly budget: DisruptionBudget } {
   const busy = new Set(unitsStoppedBy(allMoves(model.snapshot)));
-  const budget = new DownBudget(model, busy);
-  const leaving = { isForced, budget: unspent(budget), busy, isTarget: () => true };
+  const budget = new DisruptionBudget(model, busy);
+  const leaving = { isForced, budget: readOnlyBudget(budget), busy, isTarget: () => true };
   const departures = model.index.tentatively(() =>
-    groupsOn(model, host).map((group) => depart(model, group, host, leaving)),
+    affinityGroupsOn(model, host).map((group) => decideMove(model, group, host, leaving)),
   );
   return { departures, budget };
 }
@@ -113,12 +113,12 @@ function unpausable(model: Model, host: Host, leaving: ReadonlySet<string>): str
 
 interface Staying extends Pick<Forecast, 'leaving'> {
   readonly id: string;
-  readonly budget: DownBudget;
+  readonly budget: DisruptionBudget;
   readonly jobs: ReadonlySet<string>;
 }
 
 /** Returns why units that stay on the machine may not go down with it, or null. */
-function refusalOf(departure: Departure, { id, budget, leaving, jobs }: Staying): string | null {
+function refusalOf(departure: MoveDecision, { id, budget, leaving, jobs }: Staying): string | null {
   if (departure.type === 'held')
     return `${departure.group[0].name}: ${departure.reason}; ${wayOut}`;
   if (departure.type !== 'stays') return null;

@@ -6,13 +6,13 @@ import {
   windowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
-import type { Pause } from '../moves/triggered-jobs.ts';
+import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
-import { etcdObstacle } from './etcd-rule.ts';
-import { ailment, failedUnits } from './health.ts';
-import { beginObstacle, updateObstacle } from './may-begin.ts';
-import { pauseForReboot } from './pause-jobs.ts';
-import { forecast, unitObstacle } from './staying-units.ts';
+import { etcdRebootBlocker } from './etcd-rule.ts';
+import { failedUnits, healthProblemAfterReboot } from './health.ts';
+import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
+import { pauseJobsForReboot } from './pause-jobs.ts';
+import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
 
 /** An OS update that has not rebooted its machine within this time yields to the next machine. */
 const giveUpMs = 3_600_000;
@@ -30,7 +30,7 @@ const checkLimitMs = 10 * 60_000;
  * down: only a passed health check or an operator ends its task.
  * @param others - all other reboots that are past `waiting`
  */
-export function decideStep(
+export function decideRebootStep(
   context: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
@@ -77,13 +77,13 @@ function booted(context: RebootContext, task: RebootTask, machine: Machine): Reb
 }
 
 /** Returns what would block the reboot even after a drain, so that the drain does not begin. */
-function obstacleAfterDrain(
+function blockerAfterDrain(
   context: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
 ): string | null {
-  const { leaving, obstacle } = forecast(context.model, reboot);
-  return etcdObstacle(context, reboot, others, leaving) ?? obstacle;
+  const { leaving, blocker } = forecastDrain(context.model, reboot);
+  return etcdRebootBlocker(context, reboot, others, leaving) ?? blocker;
 }
 
 function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]): RebootDecision {
@@ -96,7 +96,8 @@ function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]
   if (accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion) {
     return { why: 'it was taken as it is: `musterctl reboot` tries again' };
   }
-  const why = beginObstacle(context, reboot, others) ?? obstacleAfterDrain(context, reboot, others);
+  const why =
+    rebootStartBlocker(context, reboot, others) ?? blockerAfterDrain(context, reboot, others);
   if (why !== null) return task.isUpdate === true ? { why } : wait(context, reboot, why);
   const units = model.hosts.get(id)?.placed.size ?? 0;
   return { next: { ...task, state: 'draining', since: at, units }, why: 'it is next' };
@@ -120,7 +121,7 @@ function prepare(
       `a unit does not run where it was moved: ${failure}`,
     );
   }
-  const unwanted = updateObstacle(context, reboot);
+  const unwanted = osUpdateBlocker(context, reboot);
   if (unwanted !== null) return { next: null, why: unwanted };
   if (task.isUpdate === true && hasLasted(`${id} out`, giveUpMs)) {
     return { next: null, why: `it could not be rebooted within ${formatTimeSpan(giveUpMs)}` };
@@ -128,11 +129,11 @@ function prepare(
   // Machines that are only draining do not count, or two of them could wait for each other.
   const down = others.filter((other) => other.task.state !== 'draining');
   const other =
-    beginObstacle(context, reboot, down) ??
-    unitObstacle(model, reboot) ??
-    etcdObstacle(context, reboot, down);
+    rebootStartBlocker(context, reboot, down) ??
+    unitRebootBlocker(model, reboot) ??
+    etcdRebootBlocker(context, reboot, down);
   const job = other === null && task.isForced !== true ? awaitedJob(context, reboot) : null;
-  const obstacle = job === null ? other : `${job.unit}: ${job.reason}`;
+  const blocker = job === null ? other : `${job.unit}: ${job.reason}`;
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
@@ -148,19 +149,18 @@ function prepare(
       window?.end !== task.window?.end ||
       (facts.nextVersion ?? task.nextVersion) !== task.nextVersion ||
       hasNewUnits(context, id);
-    if (obstacle === null && !isOutdated)
-      return { why: machine.system?.staysUp ?? 'it may reboot' };
+    if (blocker === null && !isOutdated) return { why: machine.system?.staysUp ?? 'it may reboot' };
     const { window: _window, problem: _problem, ...rest } = task;
     return {
       next: { ...rest, state: 'draining', since: at },
-      why: obstacle ?? 'its permission is out of date',
+      why: blocker ?? 'its permission is out of date',
     };
   }
   if (other !== null) return holdUp(context, reboot, down, other);
-  if (obstacle !== null && task.pausesJobs !== true)
-    return { next: { ...task, pausesJobs: true }, why: obstacle };
-  if (obstacle !== null || task.failedBefore === undefined) {
-    return wait(context, reboot, obstacle ?? 'it has not reported on its system yet');
+  if (blocker !== null && task.pausesJobs !== true)
+    return { next: { ...task, pausesJobs: true }, why: blocker };
+  if (blocker !== null || task.failedBefore === undefined) {
+    return wait(context, reboot, blocker ?? 'it has not reported on its system yet');
   }
   const next = {
     ...task,
@@ -172,11 +172,14 @@ function prepare(
   return { next, why: 'it may reboot' };
 }
 
-function awaitedJob({ model, hasLasted }: RebootContext, { id, task }: Reboot): Pause['waitsFor'] {
+function awaitedJob(
+  { model, hasLasted }: RebootContext,
+  { id, task }: Reboot,
+): JobPauseStep['waitsFor'] {
   const isOverdue =
     task.pausesJobs === true &&
     (task.state === 'rebooting' || hasLasted(`${id} paused`, serviceLimitMs));
-  return pauseForReboot(model, id, !isOverdue).waitsFor;
+  return pauseJobsForReboot(model, id, !isOverdue).waitsFor;
 }
 
 /** Makes a blocked reboot wait. After timeouts, resumes its jobs and gives up its slot. */
@@ -191,7 +194,7 @@ function holdUp(
   if (task.pausesJobs === true && hasLasted(`${id} paused in vain`, pauseLimitMs))
     return { next: unpaused(task), why };
   // A machine that is rebooted again has not passed its check, and so keeps its slot.
-  const isBlocked = task.isRepeated !== true && obstacleAfterDrain(context, reboot, down) !== null;
+  const isBlocked = task.isRepeated !== true && blockerAfterDrain(context, reboot, down) !== null;
   if (!isBlocked || !hasLasted(`${id} blocked`, blockedLimitMs)) return wait(context, reboot, why);
   const waiting = { ...unpaused(task), state: 'waiting' as const, since: at };
   return { next: task.isUpdate === true ? null : waiting, why };
@@ -222,7 +225,7 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
   // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
-  const why = ailment(context, reboot);
+  const why = healthProblemAfterReboot(context, reboot);
   if (why !== null) {
     const isLate = hasLasted(`${id} unwell ${task.bootId}`, checkLimitMs) || isOverdue;
     if (!isLate || task.ailment !== undefined) return { why };

@@ -4,7 +4,7 @@ import { heldUndos, isVetoed, previewAcceptance } from '@muster/core/recovery';
 import type { Relocation } from '@muster/core/recovery';
 import type { Model } from '../model/model.ts';
 import { assignmentFor, sameAssignment } from '../placement/changes.ts';
-import { leftMachines } from '../placement/left-machines.ts';
+import { previousMachines } from '../placement/left-machines.ts';
 
 /**
  * Returns the changes that reconcile the restored records with what the machines run. Pure.
@@ -13,7 +13,7 @@ import { leftMachines } from '../placement/left-machines.ts';
  * plan after the hold then places the unit where its copy is. So a machine that claims a unit gets
  * it, and with it its credentials, only if all constraints allow that.
  */
-export function planAcceptance(model: Model): PlacementChange[] {
+export function planRestoreAcceptance(model: Model): PlacementChange[] {
   const { snapshot, kept } = model;
   const undos = heldUndos(snapshot).changed;
   const relocations = new Map(previewAcceptance(snapshot).relocations.map((r) => [r.unit, r]));
@@ -33,7 +33,7 @@ export function planAcceptance(model: Model): PlacementChange[] {
       .map(({ machine, role }) => ({ machine, role }))
       .sort((a, b) => (a.machine < b.machine ? -1 : 1));
     const left = snapshot.units.has(unit)
-      ? leftMachines(snapshot.placements.get(unit), machines)
+      ? previousMachines(snapshot.placements.get(unit), machines)
       : undefined;
     const reason =
       relocation === undefined

@@ -11,12 +11,12 @@ import {
 import type { ClusterSnapshot } from '@muster/core';
 import { isReleased, keptCopiesOf, keptDifference } from '@muster/core/recovery';
 import type { KeptCopy, Release } from '@muster/core/recovery';
-import { hasAgent } from '../changes/members.ts';
-import { isOverruled, otherHolder } from '../model/kept-units.ts';
+import { hasRunningAgent } from '../changes/members.ts';
+import { holderElsewhere, isKeptCopyOverruled } from '../model/kept-units.ts';
 import type { Model } from '../model/model.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
 
-export interface ReleasePlan {
+export interface KeptCopyReleasePlan {
   readonly release: readonly KeptCopy[];
   /** The release records that have taken effect, and can be deleted. */
   readonly remove: readonly Release[];
@@ -30,11 +30,11 @@ export interface ReleasePlan {
  * @param changing - the units that the plan of this snapshot changes
  * @param existed - kept units that this leader has seen with a record
  */
-export function planReleases(
+export function planKeptCopyReleases(
   model: Model,
   { changing, existed }: Readonly<Record<'changing' | 'existed', ReadonlySet<string>>>,
   timer: UpTimer,
-): ReleasePlan {
+): KeptCopyReleasePlan {
   const { snapshot, kept } = model;
   const due = [...kept]
     .filter((name) => !changing.has(name))
@@ -42,7 +42,7 @@ export function planReleases(
     .filter((copy) => !isReleased(snapshot, copy) && copy.kept.acceptedAt <= snapshot.revision)
     .filter((copy) => {
       const isDestroyed = existed.has(copy.unit) && !snapshot.units.has(copy.unit);
-      return isDue(snapshot, copy, isDestroyed || isOverruled(snapshot, copy));
+      return isDue(snapshot, copy, isDestroyed || isKeptCopyOverruled(snapshot, copy));
     });
   const remove = [...snapshot.releases.values()]
     .flatMap((byMachine) => [...byMachine.values()])
@@ -60,7 +60,7 @@ export function planReleases(
     asked.add(group);
     // Query the timer for every copy, without short-circuiting, so that their times overlap.
     return [...(model.instances.get(group) ?? [group])]
-      .map((name) => isAtRest(model, name, timer))
+      .map((name) => isUnitSteady(model, name, timer))
       .every(Boolean);
   });
   const wakeAt = timer.deadlines.length === 0 ? null : Math.min(...timer.deadlines);
@@ -85,13 +85,13 @@ function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return false;
   if (unit.hash === copy.hash || !isServing(copy)) return false;
   const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
-  if (!isGlobal && otherHolder(snapshot, copy) !== undefined) return false;
+  if (!isGlobal && holderElsewhere(snapshot, copy) !== undefined) return false;
   const own = snapshot.assignments.get(copy.unit)?.get(copy.machine);
   return (own?.createRevision ?? Infinity) > copy.kept.acceptedAt;
 }
 
 /** Whether each copy either awaits its turn, or has been up for `MinReadySec=` since it. */
-function isAtRest(model: Model, name: string, timer: UpTimer): boolean {
+function isUnitSteady(model: Model, name: string, timer: UpTimer): boolean {
   const { snapshot } = model;
   const unit = snapshot.units.get(name);
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return true;
@@ -102,7 +102,9 @@ function isAtRest(model: Model, name: string, timer: UpTimer): boolean {
   if (kept.length === 0 && state !== 'done') return state === 'waiting' || state === 'skipped';
   const { minReadyMs } = storedFacts(snapshot, name, unit.hash).requirements.availability;
   return copies
-    .filter(({ machine }) => hasAgent(model, machine) && !kept.some((k) => k.machine === machine))
+    .filter(
+      ({ machine }) => hasRunningAgent(model, machine) && !kept.some((k) => k.machine === machine),
+    )
     .filter((copy) => !waitsForTurn(unit, copy))
     .map(
       (copy) =>
@@ -132,7 +134,7 @@ function isDue(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): b
 
 /** Whether the copy duplicates one on another machine, so that stopping it loses nothing. */
 function isLeftOver(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): boolean {
-  const holder = otherHolder(snapshot, copy);
+  const holder = holderElsewhere(snapshot, copy);
   if (holder === undefined) return false;
   if (isChanged || holder.onPartition === 'stop') return true;
   if (holder.hash !== copy.hash) return false;

@@ -7,12 +7,12 @@ import {
   inheritedHomes,
   isDropped,
   isInOpenChange,
+  owedRuns,
   removalProgress,
   rolloutScope,
   storedFacts,
   unitProgress,
   wantedRevision,
-  owedRuns,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
@@ -25,9 +25,9 @@ import type {
   Unit,
 } from '@muster/core';
 import { orderedAt, outlivesOrder } from '@muster/core/recovery';
-import { writeOf } from './unit-writes.ts';
+import { rolloutUnitWrite } from './unit-writes.ts';
 import { UpTimer } from '../placement/up-timer.ts';
-import type { Arrivals } from '../placement/up-timer.ts';
+import type { UpSinceTimes } from '../placement/up-timer.ts';
 
 interface StepOptions {
   /** The current time, in boot-clock ms. */
@@ -35,13 +35,13 @@ interface StepOptions {
   /** The current time, in ms since the epoch. */
   readonly at: number;
   /** Since when each copy has been up, from the previous decision about this project. */
-  readonly arrivals: Arrivals;
+  readonly arrivals: UpSinceTimes;
 }
 
 interface Readiness {
-  readonly arrivals: Arrivals;
+  readonly arrivals: UpSinceTimes;
   /** Changed units that have not been up for `MinReadySec=`. */
-  readonly unproven: ReadonlySet<string>;
+  readonly unavailable: ReadonlySet<string>;
   /** When the next of those units will be available, in boot-clock ms. Infinity if none is up. */
   readonly wakeAt: number;
 }
@@ -53,7 +53,7 @@ const placementMs = 2_000;
  * Decides the next write of an unfinished rollout. The order is: the homes of renamed units, the
  * units, `written`, then (once all are up) the removal of dropped units, and finally `done`. Pure.
  */
-export function nextStep(
+export function nextRolloutStep(
   snapshot: ClusterSnapshot,
   project: Project,
   options: StepOptions,
@@ -65,19 +65,19 @@ export function nextStep(
   const canaries = canariesOf(snapshot, project, revision, scope);
   const readiness = readinessOf(snapshot, changed, canaries, options);
   const notUp = new Set([
-    ...readiness.unproven,
+    ...readiness.unavailable,
     ...owedRuns(snapshot, project, revision, scope).keys(),
   ]);
   // Wait until a unit's rolling change ends, because a crash may still be recorded until then.
   const onTrial = changed.filter(
     (unit) => isInOpenChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
   );
-  const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-  const writing = writingStep(snapshot, project, revision, unproven);
+  const unavailable = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
+  const writing = writingStep(snapshot, project, revision, unavailable);
   if (writing !== null) return { ...readiness, step: writing };
   const early = earlyEnds(snapshot, revision, scope, notUp);
   const isUp =
-    project.unwritten.length + unproven.size + early.waiting.size + early.awaited.size === 0;
+    project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
   const going = toDestroy
     .filter(({ name }) => isUp || early.going.has(name))
     .filter(({ name }) => !outlivesOrder(snapshot, name, orderedAt(snapshot, revision)));
@@ -107,15 +107,15 @@ function writingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  unproven: ReadonlySet<string>,
+  unavailable: ReadonlySet<string>,
 ): RolloutStep | null {
   const { due, blocked } = dueUnits(snapshot, project, revision);
   const homes = homeWrites(snapshot, revision, due);
   if (homes.length > 0) return { type: 'homes', project, writes: homes };
-  const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+  const held = heldUnits(snapshot, { project, revision, due, blocked, unproven: unavailable });
   const writes = due
     .filter(({ name }) => !held.has(name))
-    .map((unit) => writeOf(snapshot, revision, unit));
+    .map((unit) => rolloutUnitWrite(snapshot, revision, unit));
   if (writes.length > 0) return { type: 'units', project, writes };
   const unwritten = [...blocked.keys(), ...held.keys()].sort();
   const isNoted =
@@ -172,7 +172,7 @@ function readinessOf(
   options: StepOptions,
 ): Readiness {
   const timer = new UpTimer(options);
-  const isProven = (unit: Unit): boolean => {
+  const isAvailable = (unit: Unit): boolean => {
     const { name, hash, desiredState } = unit;
     const { state, machines } = unitProgress(snapshot, unit);
     if (state === 'skipped')
@@ -184,7 +184,7 @@ function readinessOf(
       .map((machine) => timer.hasLasted(snapshot, { unit: name, machine }, minReadyMs))
       .every(Boolean);
   };
-  const unproven = new Set(units.filter((unit) => !isProven(unit)).map(({ name }) => name));
+  const unavailable = new Set(units.filter((unit) => !isAvailable(unit)).map(({ name }) => name));
   const hasLasted = (unit: Unit): boolean => {
     const { state, machines } = unitProgress(snapshot, unit);
     const { canaryMs } = storedFacts(snapshot, unit.name, unit.hash).requirements.replacement;
@@ -193,8 +193,8 @@ function readinessOf(
     );
   };
   for (const group of groupBy(canaries, ({ name }) => groupNameOf(name)).values()) {
-    if (!group.some(hasLasted)) for (const { name } of group) unproven.add(name);
+    if (!group.some(hasLasted)) for (const { name } of group) unavailable.add(name);
   }
   const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);
-  return { arrivals: timer.arrivals, unproven, wakeAt };
+  return { arrivals: timer.arrivals, unavailable, wakeAt };
 }

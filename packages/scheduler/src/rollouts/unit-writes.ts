@@ -18,7 +18,7 @@ import type {
 import { isVetoed, keptCopiesOf, orderedAt } from '@muster/core/recovery';
 
 /** Builds the write of a unit for a project revision, whose author becomes the unit's origin. */
-export function writeOf(
+export function rolloutUnitWrite(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
   wanted: DueUnit,

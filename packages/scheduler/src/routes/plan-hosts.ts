@@ -22,7 +22,7 @@ interface CopyPath extends RoutePath {
  * @param routed - has to include each unit that has a route
  * @param changes - the addresses that are written after this plan
  */
-export function planHosts(
+export function planRouteHosts(
   snapshot: ClusterSnapshot,
   routed: ReadonlySet<string>,
   changes: readonly AddressChange[],

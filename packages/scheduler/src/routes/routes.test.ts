@@ -2,7 +2,7 @@ import type { UnitState } from '@muster/core';
 import { keptExcerpt } from '@muster/core/recovery';
 import { checked, instancesOf } from '../testing/checked-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
-import { HostUpdates } from './host-updates.ts';
+import { RouteHostController } from './route-host-controller.ts';
 
 const [web, api] = ['web.service', 'api.service'];
 const shop = 'Ports=auto\nRoute=shop.test';
@@ -159,7 +159,7 @@ describe('a host', () => {
     const { cluster } = c;
     cluster.file('web@.service', checked('v1', shop), 'inactive');
     expect(c.answers()).toEqual(['404']);
-    const updates = new HostUpdates({
+    const updates = new RouteHostController({
       leadership: { writeRoute: () => Promise.reject(new Error('etcd is away')) },
       clock: { monotonic: () => cluster.now },
       log,
@@ -184,7 +184,7 @@ describe('a host', () => {
 test('a large cluster plans its routes once a second, and whenever their addresses change', () => {
   const { cluster } = running();
   for (let i = 0; i < 500; i += 1) cluster.file(`u${i}.service`, checked('v1', ''), 'inactive');
-  const updates = new HostUpdates({
+  const updates = new RouteHostController({
     leadership: { writeRoute: () => Promise.resolve('committed') },
     clock: { monotonic: () => cluster.now },
     log,

@@ -1,10 +1,10 @@
 import type { Refusal } from '@muster/core';
 import type { Model } from '../model/model.ts';
-import { firstByName, terminatingMatches } from '../constraints/conflicts.ts';
-import { blockedBy } from '../constraints/constraint.ts';
+import { firstByName, terminatingUnitsMatching } from '../constraints/conflicts.ts';
+import { refusalBlaming } from '../constraints/constraint.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
-import { isFull, missingResources } from '../constraints/resources.ts';
+import { isHostTooFull, missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -35,7 +35,7 @@ export function fittingUnits(
   const placed: string[] = [];
   for (const group of groups) {
     // Use the quick check first, because most units do not fit and no reason is needed.
-    if (group.some((unit) => isFull(unit, host))) {
+    if (group.some((unit) => isHostTooFull(unit, host))) {
       if (fitting.length === 0) break;
       continue;
     }
@@ -50,13 +50,13 @@ export function fittingUnits(
 }
 
 /** Whether the machine can take all groups without evictions. The host is not changed. */
-export function canTakeAll(
+export function canTakeAllGroups(
   context: { readonly model: Model },
   groups: readonly (readonly UnitSpec[])[],
   host: Host,
 ): boolean {
   const units = groups.flat();
-  if (units.some((unit) => machineMismatch(unit, host) !== null || isFull(unit, host)))
+  if (units.some((unit) => machineMismatch(unit, host) !== null || isHostTooFull(unit, host)))
     return false;
   const placed: string[] = [];
   const fits = groups.every((group) => {
@@ -79,7 +79,7 @@ function placeGroup(
   const placed: string[] = [];
   for (const unit of group) {
     const refusal =
-      rejectionReason(context, unit, host, together) ?? preemptionObstacle(context, unit, host);
+      rejectionReason(context, unit, host, together) ?? preemptionBlocker(context, unit, host);
     if (refusal !== null) {
       for (const name of placed) removeUnit(host, name);
       if (unit === group[0]) return refusal;
@@ -94,17 +94,20 @@ function placeGroup(
 }
 
 /** Returns why a unit with `Replaces=` cannot be placed here without evictions, or else null. */
-function preemptionObstacle(
+function preemptionBlocker(
   context: { readonly model: Model },
   unit: UnitSpec,
   host: Host,
 ): Refusal | null {
   if (unit.replaces.length === 0) return null;
   const replaced = firstByName(
-    [...host.placed.keys(), ...unit.replaces.flatMap((glob) => terminatingMatches(host, glob))],
+    [
+      ...host.placed.keys(),
+      ...unit.replaces.flatMap((glob) => terminatingUnitsMatching(host, glob)),
+    ],
     (name) => context.model.replacements.patternFor(unit, name) !== null,
   );
-  if (replaced !== undefined) return blockedBy(replaced, 'is there and would have to leave');
+  if (replaced !== undefined) return refusalBlaming(replaced, 'is there and would have to leave');
   return missingResources(unit, host);
 }
 
@@ -112,7 +115,7 @@ function preemptionObstacle(
  * Returns the candidate hosts for a group of units, by load. The caller has to check each host, and
  * has to undo every placement that it tries while it iterates.
  */
-export function hostsFor(
+export function candidateHostsFor(
   { model }: { readonly model: Model },
   group: readonly UnitSpec[],
 ): Iterable<Host> {
@@ -120,11 +123,11 @@ export function hostsFor(
   if (unit === undefined) return [];
   const together = new Set(group.map(({ name }) => name));
   const follows = model.affinity.peersOf(unit).filter((peer) => !together.has(peer));
-  return model.index.mayTake(unit, { follows, usedHosts: hostsWith(model, unit.name) });
+  return model.index.mayTake(unit, { follows, usedHosts: hostsWithCopyOf(model, unit.name) });
 }
 
 /** Hosts on which the unit belongs, or that have an assignment or a state of it. */
-export function hostsWith({ hosts, index, snapshot }: Model, name: string): Set<Host> {
+export function hostsWithCopyOf({ hosts, index, snapshot }: Model, name: string): Set<Host> {
   const found = new Set(index.hostsOf(name));
   for (const records of [snapshot.assignments, snapshot.states]) {
     for (const machine of records.get(name)?.keys() ?? []) {

@@ -2,7 +2,7 @@ import { isRolledOut, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 
 /** Returns the machine that an unfinished rollout's preview chose for the unit. */
-export function plannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
+export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;
     const machine = wantedRevision(snapshot, project)?.planned?.get(name);

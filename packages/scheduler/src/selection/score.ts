@@ -10,7 +10,7 @@ import type { Model } from '../model/model.ts';
  * smaller is better. If all are equal, the smaller machine id wins. Every choice between machines
  * uses this score.
  */
-export interface Score {
+export interface HostScore {
   readonly host: Host;
   /** The index of this machine among those where the unit failed, earliest first, or else -1. */
   readonly failedOn: number;
@@ -41,30 +41,30 @@ interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];
-  /** The machine that a rollout has planned for the unit. See `plannedMachine`. */
+  /** The machine that a rollout has planned for the unit. See `rolloutPlannedMachine`. */
   readonly planned?: string | undefined;
   /** The machines that wait for a reboot. Only moves set this. */
   readonly toReboot?: ReadonlySet<string>;
-  readonly existingCopyOn?: (host: Host) => Score['existingCopy'];
+  readonly existingCopyOn?: (host: Host) => HostScore['existingCopy'];
   /** The smallest number that `existingCopyOn` can return. */
-  readonly minExistingCopy?: Score['existingCopy'];
+  readonly minExistingCopy?: HostScore['existingCopy'];
 }
 
-export interface Scorer {
+export interface HostScorer {
   /** The score of the host in its current state. */
-  readonly of: (host: Host) => Score;
+  readonly of: (host: Host) => HostScore;
   /** Whether `of(host)` beats this score. Faster than `of`, as the first field usually decides. */
-  readonly isBetter: (host: Host, than: Score) => boolean;
+  readonly isBetter: (host: Host, than: HostScore) => boolean;
   /**
    * The best possible score apart from load and id. A search can stop at a host that reaches it. It
    * is valid until a unit is placed.
    */
-  readonly optimum: Omit<Score, 'host' | 'load'>;
+  readonly optimum: Omit<HostScore, 'host' | 'load'>;
 }
 
 /** A field of the score that can differ between hosts for this unit. Others are not computed. */
-interface Term {
-  readonly name: keyof Scorer['optimum'];
+interface ScoreTerm {
+  readonly name: keyof HostScorer['optimum'];
   readonly on: (host: Host) => number;
   readonly optimum: () => number;
 }
@@ -72,14 +72,14 @@ interface Term {
 export function scorerFor(
   model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
   unit: Scored,
-): Scorer {
+): HostScorer {
   const terms = termsFor(model, unit);
   const { toReboot } = unit;
   if (toReboot !== undefined && toReboot.size > 0) {
     terms.push({ name: 'reboot', on: ({ id }) => (toReboot.has(id) ? 1 : 0), optimum: () => 0 });
   }
   const load = loadScorer(model.snapshot);
-  const neutral: Scorer['optimum'] = {
+  const neutral: HostScorer['optimum'] = {
     failedOn: -1,
     existingCopy: 2,
     unplanned: 0,
@@ -90,8 +90,8 @@ export function scorerFor(
     spread: 0,
     reboot: 0,
   };
-  const computeTerms = (of: (term: Term) => number): Scorer['optimum'] => {
-    const found: Record<Term['name'], number> = { ...neutral };
+  const computeTerms = (of: (term: ScoreTerm) => number): HostScorer['optimum'] => {
+    const found: Record<ScoreTerm['name'], number> = { ...neutral };
     for (const term of terms) found[term.name] = of(term);
     return found;
   };
@@ -111,10 +111,10 @@ export function scorerFor(
 function termsFor(
   model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
   { unit, failedOn = [], existingCopyOn, minExistingCopy = 2, planned }: Scored,
-): Term[] {
+): ScoreTerm[] {
   const { groupCounts, index, hosts } = model;
   const { preferences } = unit.requirements;
-  const terms: Term[] = [];
+  const terms: ScoreTerm[] = [];
   if (failedOn.length > 0) {
     terms.push({ name: 'failedOn', on: ({ id }) => failedOn.indexOf(id), optimum: () => -1 });
   }
@@ -149,22 +149,25 @@ function termsFor(
   return terms;
 }
 
-/** Returns the function that computes `Score.load`, by which `HostIndex` sorts the hosts. */
+/** Returns the function that computes `HostScore.load`, by which `HostIndex` sorts the hosts. */
 export function loadScorer(snapshot: Model['snapshot']): (host: Host) => number {
-  return isPacked(snapshot) ? (host) => -loadOf(host) : loadOf;
+  return isPackingPolicy(snapshot) ? (host) => -loadOf(host) : loadOf;
 }
 
 /** Returns a negative number if `a` is better. */
-export function compareScores(a: Score, b: Score): number {
-  return compareBeforeLoad(a, b) || compareLoad(a, b);
+export function compareScores(a: HostScore, b: HostScore): number {
+  return compareIgnoringLoad(a, b) || compareLoad(a, b);
 }
 
-function compareLoad(a: Pick<Score, 'host' | 'load'>, b: Pick<Score, 'host' | 'load'>): number {
+function compareLoad(
+  a: Pick<HostScore, 'host' | 'load'>,
+  b: Pick<HostScore, 'host' | 'load'>,
+): number {
   return a.load - b.load || (a.host.id < b.host.id ? -1 : 1);
 }
 
 /** Like `compareScores`, but without load and id. */
-export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): number {
+export function compareIgnoringLoad(a: HostScorer['optimum'], b: HostScorer['optimum']): number {
   return (
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
@@ -184,18 +187,18 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
  * @param hosts - lists that are each sorted by load; those with a smaller `existingCopy` first
  * @param takes - whether a host can take the unit; called only if it would be the best so far
  */
-export function bestOf(
+export function bestHost(
   hosts: readonly Iterable<Host>[],
-  { of, isBetter, optimum }: Scorer,
+  { of, isBetter, optimum }: HostScorer,
   takes: (host: Host) => boolean,
 ): Host | null {
-  let best: Score | null = null;
+  let best: HostScore | null = null;
   for (const some of hosts) {
     for (const host of some) {
       if (best !== null && !isBetter(host, best)) continue;
       if (!takes(host)) continue;
       const score = of(host);
-      if (compareBeforeLoad(score, optimum) <= 0) return host;
+      if (compareIgnoringLoad(score, optimum) <= 0) return host;
       best = score;
     }
   }
@@ -223,7 +226,7 @@ export function scoreReason(
   const predecessors = predecessorsOf(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
   const load = describeLoad(host);
-  const byLoad = `${isPacked(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
+  const byLoad = `${isPackingPolicy(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
   const by = [
     ...(followersOf(unit, model)?.has(host) === true ? ['beside what follows it'] : []),
     ...(unit.requirements.preferences === null ? [] : ['by its preferences']),
@@ -231,7 +234,7 @@ export function scoreReason(
   return [...by, byLoad].join(', then ');
 }
 
-export function isPacked({ policy }: Model['snapshot']): boolean {
+export function isPackingPolicy({ policy }: Model['snapshot']): boolean {
   return policy?.placement === 'pack';
 }
 
@@ -247,7 +250,7 @@ function spreadScorer(
   { name }: UnitSpec,
   spread: Spread,
   { groupCounts, index }: Pick<Model, 'groupCounts' | 'index'>,
-): Pick<Term, 'on' | 'optimum'> | null {
+): Pick<ScoreTerm, 'on' | 'optimum'> | null {
   const template = templateOf(name);
   if (spread.units.length === 0 && template === null) return null;
   const group =

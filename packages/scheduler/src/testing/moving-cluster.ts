@@ -1,7 +1,7 @@
 import { parseUnitFile, runtimeHash } from '@muster/core';
 import type { Assignment, Rebalance, UnitState } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
-import { nextMoves } from '../moves/mover.ts';
+import { planNextMoves } from '../moves/mover.ts';
 import type { Plan } from '../placement/plan.ts';
 import { Rebalancer } from '../moves/rebalancer.ts';
 import type { PlannedCluster } from './planned-cluster.ts';
@@ -217,7 +217,7 @@ export class MovingCluster {
  * @returns whether anything was written
  */
 export function writeMoves(cluster: PlannedCluster, plan: Plan): boolean {
-  const { moves, maintenance } = nextMoves(buildModel(cluster.snapshot(), new Map()), plan, 7);
+  const { moves, maintenance } = planNextMoves(buildModel(cluster.snapshot(), new Map()), plan, 7);
   if (moves !== null) {
     cluster.moves = moves.length === 0 ? null : { moves, modRevision: cluster.revision++ };
   }

@@ -8,13 +8,16 @@ import {
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type {
+  Address,
   Assignment,
   Brake,
   Capacity,
   Change,
   ClusterSnapshot,
   CorruptRecord,
+  Credential,
   DrainTask,
+  Home,
   Loss,
   Machine,
   MachineSettings,
@@ -28,15 +31,12 @@ import type {
   UnitCounts,
   UnitState,
   UpdateGroup,
-  Address,
-  Credential,
-  Home,
 } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
 import { updateAbsences } from '../liveness/absence.ts';
-import type { Absences } from '../placement/plan.ts';
+import type { AbsenceTimes } from '../placement/plan.ts';
 import { forgottenMachines } from '../liveness/brake.ts';
-import { difference, planFromScratch } from '../planner/full-plan.ts';
+import { findPlanDifference, planFromScratch } from '../planner/full-plan.ts';
 import type { PlanOptions } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { planPlacements } from '../planner/plan-placements.ts';
@@ -91,7 +91,7 @@ export class PlannedCluster {
   revision = 1;
   /** The leader's boot clock in ms. The store is always taken to have answered for long enough. */
   now = 0;
-  #absentSince: Absences = new Map();
+  #absentSince: AbsenceTimes = new Map();
   readonly #planner = new Planner(new ChangeFinder(() => this.snapshot()), new Map());
   readonly #boots = new Map<string, number>();
 
@@ -296,13 +296,13 @@ export class PlannedCluster {
       arrivals: this.arrivals,
     };
     const plan = this.#planner.plan(model, options);
-    const found = difference(plan, planFromScratch(model.snapshot, options, new Map()));
+    const found = findPlanDifference(plan, planFromScratch(model.snapshot, options, new Map()));
     if (found === null) return plan;
     throw new Error(`${found.part}: planned ${found.had}, and of all ${found.wanted}`);
   }
 
   /** Absent machines that count as failed. */
-  #absences(): Absences {
+  #absences(): AbsenceTimes {
     const { absent } = buildModel(this.snapshot(), new Map());
     const { now } = this;
     this.#absentSince = updateAbsences(this.#absentSince, {

@@ -1,14 +1,14 @@
 import { changeOf, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
-import { answeringState, checkStatusOn, conditionOn, isRunning } from '../hosts/unit-status.ts';
+import { conditionOn, healthStatusOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { holdersOf } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
-import { isRolledBack } from '../changes/rollbacks.ts';
+import { isMarkedForRollback } from '../changes/rollbacks.ts';
 
 const maxIntervalMs = 15 * 60_000;
 
@@ -28,10 +28,10 @@ export function decideCheckRestarts(plan: PlanState): void {
 }
 
 /** Whether `decideCheckRestarts` has something to do for the unit, now or later. */
-export function hasRestartToHandle(model: Model, name: string): boolean {
+export function needsCheckRestartDecision(model: Model, name: string): boolean {
   for (const copy of model.snapshot.assignments.get(name)?.values() ?? []) {
     if (copy.restartOf !== undefined || runWithOldFiles(model, copy) !== null) return true;
-    const isUnhealthy = checkStatusOn(model, name, copy.machine) === 'failing';
+    const isUnhealthy = healthStatusOn(model, name, copy.machine) === 'failing';
     if (isUnhealthy && restartMsOf(model, copy) !== null) return true;
   }
   return false;
@@ -63,10 +63,10 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     }
     const unhealthyRun = restartMs === null ? null : dueRun(plan, copy, restartMs);
     const run = runWithOldFiles(model, copy) ?? unhealthyRun;
-    const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
+    const limit = assignedSpecOn(model, unit, machine)?.requirements.availability.maxUnavailable;
     if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
     // A rollback restarts the copy in any case.
-    if (isRolledBack(changeOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
+    if (isMarkedForRollback(changeOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, unitsThatMayBeDown(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
@@ -78,7 +78,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
 
 /** Returns the id of an invocation whose files were replaced, unless its restart was requested. */
 function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment): string | null {
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   const isReplaced = state?.problemDetails?.code === 'files-replaced';
   return isReplaced && state.invocationId !== restartOf ? state.invocationId : null;
 }
@@ -86,10 +86,10 @@ function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment)
 function isRestartOver(plan: PlanState, copy: Assignment): boolean {
   const { model } = plan;
   const { unit, machine, restartOf } = copy;
-  if (specOn(model, unit, machine)?.requirements.files === undefined)
+  if (assignedSpecOn(model, unit, machine)?.requirements.files === undefined)
     return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
   // The old invocation runs on while its restart is blocked, as by a tree that cannot be fetched.
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   const isHeldUp = state?.problem != null && state.invocationId === restartOf;
   return !isHeldUp && isUpAgain(plan, copy);
 }
@@ -101,7 +101,8 @@ function isRestartOver(plan: PlanState, copy: Assignment): boolean {
 function isUpAgain({ model, upTimer, options, deadlines }: PlanState, copy: Assignment): boolean {
   const { unit, machine } = copy;
   if (!isRunning(model, unit, machine)) return false;
-  const { intervalMs = 0, timeoutMs = 0 } = specOn(model, unit, machine)?.requirements.check ?? {};
+  const { intervalMs = 0, timeoutMs = 0 } =
+    assignedSpecOn(model, unit, machine)?.requirements.check ?? {};
   const due = upTimer.since(`${copyKey(unit, machine)} up again`) + 2 * intervalMs + timeoutMs;
   if (options.now < due) deadlines.push(due);
   return options.now >= due;
@@ -116,10 +117,10 @@ function dueRun(
   { unit, machine, restartOf }: Assignment,
   restartMs: number,
 ): string | null {
-  const isUnhealthy = checkStatusOn(model, unit, machine) === 'failing';
+  const isUnhealthy = healthStatusOn(model, unit, machine) === 'failing';
   if (!isUnhealthy && restartOf === undefined) return null;
   const first = upTimer.since(`${copyKey(unit, machine)} unhealthy`);
-  const run = answeringState(model, unit, machine)?.invocationId ?? null;
+  const run = upToDateState(model, unit, machine)?.invocationId ?? null;
   if (!isUnhealthy || run === null || run === restartOf) return null;
   const since = upTimer.since(`${copyKey(unit, machine)} unhealthy in ${run}`);
   const due = since + Math.max(restartMs, Math.min(maxIntervalMs, restartMs + since - first));
@@ -129,7 +130,7 @@ function dueRun(
 }
 
 function restartMsOf(model: Model, { unit, machine }: Assignment): number | null {
-  return specOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
+  return assignedSpecOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
 }
 
 /** Whether the copy can be restarted now. Where musterd is stopped, its state may be stale. */

@@ -1,5 +1,5 @@
 import type { Assignment } from '@muster/core';
-import { conflictOn } from '../constraints/conflicts.ts';
+import { findUnitConflict } from '../constraints/conflicts.ts';
 import type { Host } from '../hosts/host.ts';
 import { findPortConflict } from '../hosts/host-resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -7,8 +7,8 @@ import type { Model } from '../model/model.ts';
 import { unfitReason } from '../placement/evict.ts';
 import { shortageAfterGrowth } from '../placement/resized.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
-import { renewedGroupOf } from '../moves/departure.ts';
-import { textNeedsRestart } from '../model/rolling-units.ts';
+import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
+import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
 
 /** A musterd with a lower `recordVersion` restarts a unit for every change of its file. */
 const comparesFilesSince = 2;
@@ -17,14 +17,14 @@ const comparesFilesSince = 2;
 const compared = new WeakMap<UnitSpec, Map<string, boolean>>();
 
 /** Whether the agent restarts this copy when it gets its turn. */
-export function restartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assignment): boolean {
+export function turnRestartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assignment): boolean {
   const { units, machines, files } = snapshot;
   if (copy.restarts < (units.get(next.name)?.restarts ?? 0)) return true;
   if ((machines.get(copy.machine)?.recordVersion ?? 0) < comparesFilesSince) return true;
   const [before, after] = [files.get(copy.hash), files.get(next.hash)];
   if (before === undefined || after === undefined) return true;
   const known = compared.get(next) ?? new Map<string, boolean>();
-  const answer = known.get(copy.hash) ?? textNeedsRestart(before, after);
+  const answer = known.get(copy.hash) ?? fileChangeNeedsRestart(before, after);
   compared.set(next, known.set(copy.hash, answer));
   return answer;
 }
@@ -37,7 +37,7 @@ export function needsOtherMachine(model: Model, next: UnitSpec, host: Host): boo
   if (unfitReason(model, next, host) !== null) return true;
   const before = host.placed.get(next.name)?.requirements.resources ?? null;
   if (shortageAfterGrowth({ unit: next, host, before }, new Set()) === null) return false;
-  const group = renewedGroupOf(model, next, host);
+  const group = updatedAffinityGroupOf(model, next, host);
   return model.schedulable.some((other) => {
     return other !== host && groupRejectionReason({ model }, group, other) === null;
   });
@@ -55,15 +55,15 @@ export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
   return (
     added('replaces').length > 0 ||
     added('machineOf').some((peer) => !host.placed.has(peer)) ||
-    (added('conflicts').length > 0 && conflictOn(next, host) !== null) ||
+    (added('conflicts').length > 0 && findUnitConflict(next, host) !== null) ||
     (changesResources(next, host) && findPortConflict(host.hostResources, next, {}) !== null)
   );
 }
 
 /** Whether the new file stops the unit itself, rather than only evicting another unit. */
-export function interruptsItself(model: Model, next: UnitSpec, host: Host): boolean {
+export function updateInterruptsUnit(model: Model, next: UnitSpec, host: Host): boolean {
   const copy = model.snapshot.assignments.get(next.name)?.get(host.id);
-  if (copy !== undefined && restartsCopy(model, next, copy)) return true;
+  if (copy !== undefined && turnRestartsCopy(model, next, copy)) return true;
   return model.affinity.peersOf(next).some((peer) => !host.placed.has(peer));
 }
 

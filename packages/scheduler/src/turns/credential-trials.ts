@@ -1,13 +1,13 @@
 import { activityOf } from '@muster/core';
 import type { Assignment, Credential } from '@muster/core';
-import { answeringState, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import { hasFailedOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { failedMoveOf } from './turn-context.ts';
+import { failedMoveBlocker } from './turn-context.ts';
 import { requirementsOf } from '../changes/faults.ts';
 
 /** The decision whether a credential's new value is kept or rolled back. */
-export interface Verdict {
+export interface CredentialVerdict {
   readonly credential: Credential;
   /** Why the previous value is restored. Absent if the new one is kept. */
   readonly rollback?: string;
@@ -21,7 +21,7 @@ const trialMs = 3_600_000;
  * a value confirms it. If a copy fails before that, the previous value is restored.
  * @param now - in ms since the epoch
  */
-export function decideTrials(model: Model, now: number): Verdict[] {
+export function decideCredentialTrials(model: Model, now: number): CredentialVerdict[] {
   return [...model.snapshot.credentials.values()].flatMap((credential) => {
     if (credential.isOnTrial !== true) return [];
     const checked = checkedCopies(model, credential.name);
@@ -31,7 +31,7 @@ export function decideTrials(model: Model, now: number): Verdict[] {
       .filter(hasTried)
       .some(
         ({ unit, machine }) =>
-          answeringState(model, unit, machine) && isRunning(model, unit, machine),
+          upToDateState(model, unit, machine) && isRunning(model, unit, machine),
       );
     const isOver = Math.abs(now - (credential.origin.at ?? 0)) > trialMs;
     if (hasPassed || isOver || checked.length === 0) return { credential };
@@ -39,7 +39,8 @@ export function decideTrials(model: Model, now: number): Verdict[] {
     const failed = checked
       .filter((copy) => !requirementsOf(model, copy).replacement.refusesRollback)
       .find(
-        (copy) => (hasTried(copy) && hasFailed(model, copy)) || failedMoveOf(model, [copy.unit]),
+        (copy) =>
+          (hasTried(copy) && hasFailed(model, copy)) || failedMoveBlocker(model, [copy.unit]),
       );
     return failed ? { credential, rollback: `${failed.unit} has failed with the new value` } : [];
   });
@@ -56,7 +57,7 @@ function checkedCopies(model: Model, credential: string): Assignment[] {
 
 /** Counts even a single crash as a failure, as `musterctl credential set` does. */
 function hasFailed(model: Model, { unit, machine }: Assignment): boolean {
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   return (
     state !== null && (activityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
   );

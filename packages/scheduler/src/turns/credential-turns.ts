@@ -1,18 +1,23 @@
 import type { Assignment } from '@muster/core';
-import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import {
+  hasFailedOn,
+  isFinishedOrSkipped,
+  isRunning,
+  upToDateState,
+} from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { renewalOf } from '../model/rolling-units.ts';
-import { DownBudget, limitOf } from '../moves/down-budget.ts';
-import { proxyCopyRefusal, routedCopyRefusal } from '../moves/entry-machines.ts';
-import { orderFor } from '../moves/move-group.ts';
-import { successorObstacle } from './only-instance.ts';
-import { mayBeDown, readinessOf } from './readiness.ts';
-import type { Readiness } from './readiness.ts';
-import type { Sample } from './steady-users.ts';
-import { awayObstacle, failedMoveOf, holdersOf } from './turn-context.ts';
-import type { Obstacle, TurnContext } from './turn-context.ts';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { pendingSpecForMove } from '../model/rolling-units.ts';
+import { DisruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { moveOrderFor } from '../moves/move-group.ts';
+import { successorFirstBlocker } from './only-instance.ts';
+import { allowsDowntime, restartReadinessOf } from './readiness.ts';
+import type { RestartReadiness } from './readiness.ts';
+import type { CredentialUserSample } from './credential-user-cache.ts';
+import { failedMoveBlocker, holdersOf, machineAwayBlocker } from './turn-context.ts';
+import type { TurnBlocker, TurnContext } from './turn-context.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 
@@ -24,7 +29,7 @@ interface CredentialTurns {
   /** Units that count as down, because they have not been up for long enough since a change. */
   readonly settling: ReadonlySet<string>;
   /** For each waiting unit, why one of its copies has to wait. */
-  readonly obstacles: ReadonlyMap<string, Obstacle>;
+  readonly blockers: ReadonlyMap<string, TurnBlocker>;
 }
 
 /**
@@ -38,7 +43,7 @@ interface CredentialTurns {
 export function decideCredentialTurns(
   context: TurnContext,
   settling: ReadonlySet<string>,
-  sample?: Sample,
+  sample?: CredentialUserSample,
 ): CredentialTurns {
   if (sample !== undefined) {
     const decision = new Decision(context, settling, sample);
@@ -51,27 +56,28 @@ export function decideCredentialTurns(
 /** The blockers that apply to all copies which use one credential. */
 interface Queue {
   /** Set if a copy with the new value has failed or is not available yet. It blocks all others. */
-  trial: Obstacle | null;
+  trial: TurnBlocker | null;
   /** Set if a unit is moving, restarting or unplaced. It blocks only copies that are up. */
-  unrest: Obstacle | null;
+  unrest: TurnBlocker | null;
 }
 
 class Decision {
   /** Units that are up and not blocked by the queue. Units behind them may get a turn as well. */
   readonly passedOver: string[] = [];
-  readonly #units: Pick<Sample, 'outdated' | 'usersOf'> & Partial<Sample>;
+  readonly #units: Pick<CredentialUserSample, 'outdated' | 'usersOf'> &
+    Partial<CredentialUserSample>;
   readonly #context: TurnContext;
   readonly #model: Model;
   readonly #queues = new Map<string, Queue>();
   readonly #turns = new Set<CopyKey>();
   readonly #toMove: string[] = [];
   readonly #settling: Set<string>;
-  readonly #obstacles = new Map<string, Obstacle>();
+  readonly #blockers = new Map<string, TurnBlocker>();
   /** Units that move, or have their turn in a rolling change. */
   readonly #busy: ReadonlySet<string>;
-  readonly #budget: DownBudget;
+  readonly #budget: DisruptionBudget;
 
-  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: Sample) {
+  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: CredentialUserSample) {
     const { model, turns } = context;
 
     this.#context = context;
@@ -80,9 +86,9 @@ class Decision {
     this.#settling = new Set(settling);
     this.#busy = new Set([
       ...movingUnits(model.snapshot),
-      ...[...turns].map((turn) => copyOf(turn).unit),
+      ...[...turns].map((turn) => parseCopyKey(turn).unit),
     ]);
-    this.#budget = new DownBudget(
+    this.#budget = new DisruptionBudget(
       model,
       new Set([...this.#busy, ...settling]),
       sample?.instancesOf,
@@ -96,15 +102,15 @@ class Decision {
       .sort()
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => newerCredentials(model, copy).length > 0)
-      .map((copy) => ({ copy, readiness: readinessOf(model, copy) }));
-    const copies = (...kinds: readonly Readiness[]): Assignment[] =>
+      .map((copy) => ({ copy, readiness: restartReadinessOf(model, copy) }));
+    const copies = (...kinds: readonly RestartReadiness[]): Assignment[] =>
       waiting.filter(({ readiness }) => kinds.includes(readiness)).map(({ copy }) => copy);
     // A global unit can have several blockers. The last one that is set is shown.
     for (const { unit, machine } of copies('away'))
-      this.#obstacles.set(unit, awayObstacle(model, machine));
+      this.#blockers.set(unit, machineAwayBlocker(model, machine));
     for (const { unit } of copies('working'))
-      this.#obstacles.set(unit, { type: 'busy', reason: `${unit} runs now` });
-    for (const { unit } of copies('changing')) this.#obstacles.set(unit, busyObstacle(unit));
+      this.#blockers.set(unit, { type: 'busy', reason: `${unit} runs now` });
+    for (const { unit } of copies('changing')) this.#blockers.set(unit, busyBlocker(unit));
     const awaited = new Set(
       copies('changing', 'troubled', 'up').flatMap((copy) => newerCredentials(model, copy)),
     );
@@ -112,14 +118,14 @@ class Decision {
     for (const copy of copies('troubled'))
       this.#decideCopy(copy, this.#queued(copy, 'trial') ?? this.#successorFirst(copy));
     for (const copy of this.#movesLast(copies('up'))) {
-      this.#decideCopy(copy, this.#obstacleOf(copy));
+      this.#decideCopy(copy, this.#blockerOf(copy));
       if (this.#blocked(copy) === null) this.passedOver.push(copy.unit);
     }
     return {
       turns: this.#turns,
       toMove: this.#toMove,
       settling: this.#settling,
-      obstacles: this.#obstacles,
+      blockers: this.#blockers,
     };
   }
 
@@ -130,7 +136,7 @@ class Decision {
   #decideIdle(copy: Assignment, awaited: ReadonlySet<string>): void {
     const model = this.#model;
     const { unit, machine, desiredState } = copy;
-    if (desiredState === 'launched' && !isAtRest(model, unit, machine)) {
+    if (desiredState === 'launched' && !isFinishedOrSkipped(model, unit, machine)) {
       return this.#decideCopy(copy, null);
     }
     // Nothing restarts this copy, so it goes last, or its failure would be blamed on the value.
@@ -139,7 +145,7 @@ class Decision {
       newerCredentials(model, copy).some((name) => awaited.has(name));
     if (!isLast) this.#turns.add(copyKey(unit, machine));
     else
-      this.#obstacles.set(
+      this.#blockers.set(
         unit,
         this.#queued(copy, 'trial') ?? { type: 'busy', reason: 'it comes last' },
       );
@@ -147,35 +153,36 @@ class Decision {
 
   /** Sorts copies that need a move last, so that a move without a target blocks no others. */
   #movesLast(copies: readonly Assignment[]): Assignment[] {
-    const rank = ({ unit }: Assignment): number => (mayBeDown(this.#model.specs.get(unit)) ? 0 : 1);
+    const rank = ({ unit }: Assignment): number =>
+      allowsDowntime(this.#model.specs.get(unit)) ? 0 : 1;
     return copies.toSorted((a, b) => rank(a) - rank(b));
   }
 
-  #decideCopy(copy: Assignment, obstacle: Obstacle | null): void {
+  #decideCopy(copy: Assignment, blocker: TurnBlocker | null): void {
     const { unit, machine } = copy;
-    if (obstacle === null) {
+    if (blocker === null) {
       this.#turns.add(copyKey(unit, machine));
       this.#budget.spend({ name: unit });
     } else {
-      this.#obstacles.set(unit, obstacle);
-      if (obstacle.type !== 'move' || obstacle.unit !== unit) return;
+      this.#blockers.set(unit, blocker);
+      if (blocker.type !== 'move' || blocker.unit !== unit) return;
       this.#toMove.push(unit);
     }
-    for (const queue of this.#queuesOf(copy)) queue.trial ??= obstacle ?? trialObstacle(unit);
+    for (const queue of this.#queuesOf(copy)) queue.trial ??= blocker ?? trialBlocker(unit);
   }
 
-  #obstacleOf(copy: Assignment): Obstacle | null {
+  #blockerOf(copy: Assignment): TurnBlocker | null {
     const { unit } = copy;
     const spec = this.#model.specs.get(unit);
     const queued = this.#blocked(copy);
     if (queued !== null || spec === undefined) return queued;
     const forRoutes =
-      routedCopyRefusal(this.#model, unit, copy.machine) ??
-      proxyCopyRefusal(this.#model, spec, copy.machine);
+      routedCopyStopBlocker(this.#model, unit, copy.machine) ??
+      proxyStopBlocker(this.#model, spec, copy.machine);
     if (forRoutes !== null) return { type: 'busy', reason: forRoutes };
     const { isGlobal, machineId } = spec.requirements;
-    if (!mayBeDown(spec)) {
-      if (isGlobal || machineId !== null || orderFor([spec]) === 'stop-first') {
+    if (!allowsDowntime(spec)) {
+      if (isGlobal || machineId !== null || moveOrderFor([spec]) === 'stop-first') {
         return {
           type: 'held',
           reason: `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`,
@@ -189,27 +196,27 @@ class Decision {
     // A global unit needs no budget, because the queue already restarts its copies one by one.
     const refusal = isGlobal ? null : this.#budget.refusal(spec);
     if (refusal === null) return null;
-    const limit = limitOf(spec.requirements);
+    const limit = formatMaxUnavailable(spec.requirements);
     return { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason, limit };
   }
 
-  #successorFirst({ unit, machine }: Assignment): Obstacle | null {
+  #successorFirst({ unit, machine }: Assignment): TurnBlocker | null {
     const [spec, host] = [this.#model.specs.get(unit), this.#model.hosts.get(machine)];
-    const move = spec && host && successorObstacle(this.#model, spec, host);
+    const move = spec && host && successorFirstBlocker(this.#model, spec, host);
     return move == null ? null : (this.#unlessRenewed(unit) ?? move);
   }
 
   /** Blocks a move that would also give the unit its new file before its turn. */
-  #unlessRenewed(unit: string): Obstacle | null {
-    return renewalOf(this.#model, unit) === undefined ? null : busyObstacle(unit);
+  #unlessRenewed(unit: string): TurnBlocker | null {
+    return pendingSpecForMove(this.#model, unit) === undefined ? null : busyBlocker(unit);
   }
 
-  #blocked(copy: Assignment): Obstacle | null {
+  #blocked(copy: Assignment): TurnBlocker | null {
     return this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
   }
 
   /** Returns the first blocker among the copy's queues, since a restart loads all new values. */
-  #queued(copy: Assignment, kind: keyof Queue): Obstacle | null {
+  #queued(copy: Assignment, kind: keyof Queue): TurnBlocker | null {
     return this.#queuesOf(copy).find((queue) => queue[kind] !== null)?.[kind] ?? null;
   }
 
@@ -233,49 +240,49 @@ class Decision {
     );
     const unsteady =
       users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
-      copies.find((copy) => readinessOf(model, copy) === 'changing')?.unit;
+      copies.find((copy) => restartReadinessOf(model, copy) === 'changing')?.unit;
     const waiting = users.filter((name) => model.credentials.outdated.has(name));
     return {
       trial:
-        failedMoveOf(model, waiting) ??
+        failedMoveBlocker(model, waiting) ??
         failureOf(model, credential, restarted) ??
-        this.#unproven(credential, restarted),
+        this.#unavailable(credential, restarted),
       unrest:
         unsteady === undefined
           ? unplacedFailureOf(model, credential, users)
-          : busyObstacle(unsteady),
+          : busyBlocker(unsteady),
     };
   }
 
-  #unproven(credential: string, restarted: readonly Assignment[]): Obstacle | null {
+  #unavailable(credential: string, restarted: readonly Assignment[]): TurnBlocker | null {
     const model = this.#model;
     const steady = this.#units.onTrial?.(credential).flatMap((name) => holdersOf(model, name));
-    let obstacle: Obstacle | null = null;
-    let away: Obstacle | null = null;
-    let isAnyProven = false;
+    let blocker: TurnBlocker | null = null;
+    let away: TurnBlocker | null = null;
+    let isAnyAvailable = false;
     for (const copy of restarted.concat(steady ?? [])) {
       const { unit, machine, desiredState } = copy;
-      const readiness = readinessOf(model, copy);
-      const rests = desiredState === 'loaded' || isAtRest(model, unit, machine);
+      const readiness = restartReadinessOf(model, copy);
+      const rests = desiredState === 'loaded' || isFinishedOrSkipped(model, unit, machine);
       if (readiness === 'working' || (readiness === 'idle' && rests)) continue;
-      if (readiness === 'away') away ??= awayObstacle(model, machine);
-      else if (isRunning(model, unit, machine) && this.#context.isProven(unit, machine))
-        isAnyProven = true;
+      if (readiness === 'away') away ??= machineAwayBlocker(model, machine);
+      else if (isRunning(model, unit, machine) && this.#context.isAvailable(unit, machine))
+        isAnyAvailable = true;
       else {
         this.#settling.add(unit);
-        obstacle ??= trialObstacle(unit);
+        blocker ??= trialBlocker(unit);
       }
     }
     // If all copies with the new value are unreachable, the value may be the cause, so wait.
     return (
-      obstacle ?? (isAnyProven || away === null ? null : { type: 'busy', reason: away.reason })
+      blocker ?? (isAnyAvailable || away === null ? null : { type: 'busy', reason: away.reason })
     );
   }
 }
 
 /** Whether the copy cannot start because a credential is not set, so that it has tried no value. */
 function lacksCredential(model: Model, copy: Assignment): boolean {
-  const details = answeringState(model, copy.unit, copy.machine)?.problemDetails;
+  const details = upToDateState(model, copy.unit, copy.machine)?.problemDetails;
   if (details?.code !== 'credential-not-set') return false;
   const name = details.credential;
   return credentialsOf(model, copy).includes(name) && !model.snapshot.credentials.has(name);
@@ -289,7 +296,7 @@ function failureOf(
   model: Model,
   credential: string,
   restarted: readonly Assignment[],
-): Obstacle | null {
+): TurnBlocker | null {
   const { units, credentials } = model.snapshot;
   const setAt = credentials.get(credential)?.restartRevision ?? 0;
   const failed = restarted.find(({ unit, machine, desiredState }) => {
@@ -317,7 +324,7 @@ function unplacedFailureOf(
   model: Model,
   credential: string,
   users: readonly string[],
-): Obstacle | null {
+): TurnBlocker | null {
   const { placements, credentials } = model.snapshot;
   const setAt = credentials.get(credential)?.restartRevision ?? 0;
   const unit = users.find((name) => {
@@ -335,10 +342,10 @@ function lacksMachine(model: Model, name: string): boolean {
   return isLaunched && holdersOf(model, name).length === 0;
 }
 
-function busyObstacle(unit: string): Obstacle {
+function busyBlocker(unit: string): TurnBlocker {
   return { type: 'busy', reason: `${unit} is being changed or moved` };
 }
 
-function trialObstacle(unit: string): Obstacle {
+function trialBlocker(unit: string): TurnBlocker {
   return { type: 'busy', reason: `${unit} has to be up first` };
 }

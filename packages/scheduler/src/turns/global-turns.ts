@@ -2,12 +2,17 @@ import { changeOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { restartsCopy } from './content-change.ts';
-import { DownBudget, isUpOn, limitOf } from '../moves/down-budget.ts';
-import { proxyCopyRefusal, routedCopyRefusal } from '../moves/entry-machines.ts';
-import { unwellTurn } from './unwell-turns.ts';
-import { awayObstacle, holdersOf, isStartingOn, storedFailureOf } from './turn-context.ts';
-import type { Obstacle, TurnContext } from './turn-context.ts';
+import { turnRestartsCopy } from './content-change.ts';
+import { DisruptionBudget, formatMaxUnavailable, isUpOn } from '../moves/disruption-budget.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { decideUnhealthyTurn } from './unhealthy-turns.ts';
+import {
+  changeFailureBlocker,
+  holdersOf,
+  isStartingOn,
+  machineAwayBlocker,
+} from './turn-context.ts';
+import type { TurnBlocker, TurnContext } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -16,12 +21,12 @@ import { isSchedulable } from '../hosts/host.ts';
  * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
  * @returns why the other copies wait, or null if none does
  */
-export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | null {
+export function decideGlobalUnitTurns(context: TurnContext, next: UnitSpec): TurnBlocker | null {
   const { model, turns } = context;
   const { name } = next;
   const unit = model.snapshot.units.get(name);
   if (unit === undefined) return null;
-  const stored = storedFailureOf(model, name);
+  const stored = changeFailureBlocker(model, name);
   if (stored !== null) return stored;
   const all = holdersOf(model, name);
   if (all.length === 0) turns.add(copyKey(name, null));
@@ -30,13 +35,13 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   const waiting = copies.filter((copy) => waitsForTurn(unit, copy));
   if (waiting.length === 0) {
     const away = all.find((copy) => waitsForTurn(unit, copy));
-    return away === undefined ? null : awayObstacle(model, away.machine);
+    return away === undefined ? null : machineAwayBlocker(model, away.machine);
   }
   // Hold the change if no machine matches: a typo in `MachineMetadata=` would stop all copies.
   if ([...model.hosts.values()].every((host) => machineMismatch(next, host) !== null)) {
     return { type: 'held', reason: 'no machine matches its new content' };
   }
-  const withoutRestart = waiting.filter((copy) => !restartsCopy(model, next, copy));
+  const withoutRestart = waiting.filter((copy) => !turnRestartsCopy(model, next, copy));
   for (const { machine } of withoutRestart) turns.add(copyKey(name, machine));
   // The next plan decides the remaining copies, when these count as updated.
   if (withoutRestart.length > 0) return machineByMachine;
@@ -52,16 +57,16 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   return { type: 'held', reason: `${name} has failed on ${failed.machine}` };
 }
 
-const machineByMachine: Obstacle = { type: 'busy', reason: 'it is changed machine by machine' };
+const machineByMachine: TurnBlocker = { type: 'busy', reason: 'it is changed machine by machine' };
 
 function restartCopies(
-  { model, turns, isProven, canaries }: TurnContext,
+  { model, turns, isAvailable, canaries }: TurnContext,
   next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
-): Obstacle {
+): TurnBlocker {
   const { name } = next;
-  const settling = updated.filter(({ machine }) => !isProven(name, machine));
-  const budget = new DownBudget(
+  const settling = updated.filter(({ machine }) => !isAvailable(name, machine));
+  const budget = new DisruptionBudget(
     model,
     new Set(settling.map(({ machine }) => copyKey(name, machine))),
   );
@@ -76,13 +81,14 @@ function restartCopies(
   let forRoutes: string | null = null;
   for (const { machine } of others) {
     const refusal =
-      routedCopyRefusal(model, name, machine) ?? proxyCopyRefusal(model, next, machine, isStopping);
+      routedCopyStopBlocker(model, name, machine) ??
+      proxyStopBlocker(model, next, machine, isStopping);
     forRoutes ??= refusal;
     if (refusal !== null) continue;
     const hasCanary = canaries?.has(name) === true && updated.length + given > 0;
     if (hasCanary && isUpOn(model, name, machine)) continue;
     const isNext =
-      unwellTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
+      decideUnhealthyTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
     if (!isNext && !budget.spendCopy(next, machine)) continue;
     turns.add(copyKey(name, machine));
     given += 1;
@@ -90,6 +96,9 @@ function restartCopies(
   if (forRoutes !== null) return { type: 'busy', reason: forRoutes };
   const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
   if (!areUp || budget.hasCopyDown(name))
-    return { type: 'busy', reason: `${machineByMachine.reason} (${limitOf(next.requirements)})` };
+    return {
+      type: 'busy',
+      reason: `${machineByMachine.reason} (${formatMaxUnavailable(next.requirements)})`,
+    };
   return { type: 'held', reason: 'MaxUnavailable=0 does not let it be down, and it is global' };
 }

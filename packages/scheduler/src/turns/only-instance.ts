@@ -2,12 +2,12 @@ import { isServing, movesUnderWay, storedFacts, templateOf } from '@muster/core'
 import type { RestartWay } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { presentState, servesWhileFailing } from '../hosts/unit-status.ts';
+import { reportedState, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { renewedGroupOf } from '../moves/departure.ts';
-import { orderFor } from '../moves/move-group.ts';
+import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
+import { moveOrderFor } from '../moves/move-group.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
-import type { Obstacle } from './turn-context.ts';
+import type { TurnBlocker } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 interface Way extends RestartWay {
@@ -22,7 +22,7 @@ interface Way extends RestartWay {
  * @param present - the hash of the file with which it runs on `host`
  * @returns null without a health check, if another copy serves, or with `MaxUnavailable=0`
  */
-export function restartWay(
+export function chooseRestartStrategy(
   model: Model,
   next: UnitSpec,
   host: Host,
@@ -35,7 +35,7 @@ export function restartWay(
   if (isDefault !== true) return inPlace('its MaxUnavailable= lets it be down');
   const own = reasonToStay(model, next, host) ?? dataReason(model, name, present);
   if (own !== null) return inPlace(`it ${own}`);
-  const group = renewedGroupOf(model, next, host);
+  const group = updatedAffinityGroupOf(model, next, host);
   // Moving this unit would also move its peer, which the change should not interrupt.
   const peer = model.affinity.peersOf(next).find((each) => group.some((u) => u.name === each));
   if (peer !== undefined) return inPlace(`it follows ${peer}`);
@@ -52,11 +52,15 @@ export function restartWay(
 }
 
 /** Returns a blocker if the unit has to start on another machine first, as the only instance up. */
-export function successorObstacle(model: Model, next: UnitSpec, host: Host): Obstacle | null {
-  // Fast path: `restartWay` scans all instances, and one plan can update thousands of copies.
+export function successorFirstBlocker(
+  model: Model,
+  next: UnitSpec,
+  host: Host,
+): TurnBlocker | null {
+  // Fast path: `chooseRestartStrategy` scans all instances, and one plan can update thousands of copies.
   const { isDefault } = next.requirements.availability.maxUnavailable;
   if (isDefault !== true || !serves(model, next.name, host.id)) return null;
-  const way = restartWay(model, next, host);
+  const way = chooseRestartStrategy(model, next, host);
   if (way?.order !== 'successor-first') return null;
   if (way.waitsFor !== undefined)
     return { type: 'busy', reason: `${next.name} needs a machine, and ${way.waitsFor} is moving` };
@@ -64,7 +68,9 @@ export function successorObstacle(model: Model, next: UnitSpec, host: Host): Obs
 }
 
 function serves(model: Model, name: string, machine: string): boolean {
-  return isServing(presentState(model, name, machine)) || servesWhileFailing(model, name, machine);
+  return (
+    isServing(reportedState(model, name, machine)) || servesWhileUnhealthy(model, name, machine)
+  );
 }
 
 function inPlace(reason: string): Way {
@@ -89,7 +95,7 @@ function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host)
 function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   const { name, requirements, endsWhenDone, hash } = unit;
   const { snapshot, hosts, unreadableUnits } = model;
-  if (orderFor([unit]) === 'stop-first') return 'must not run twice';
+  if (moveOrderFor([unit]) === 'stop-first') return 'must not run twice';
   if (requirements.machineId !== null) return `has MachineID=${requirements.machineId}`;
   if (unreadableUnits.has(name)) return 'cannot be read';
   if (endsWhenDone && requirements.check === null) return 'is a job';

@@ -1,9 +1,14 @@
 import { activityOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import {
+  hasFailedOn,
+  isFinishedOrSkipped,
+  isRunning,
+  upToDateState,
+} from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { isDownOn, isUpOn } from '../moves/down-budget.ts';
+import { isDownOn, isUpOn } from '../moves/disruption-budget.ts';
 import { isStartingOn } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
@@ -15,13 +20,13 @@ import { isSchedulable } from '../hosts/host.ts';
  * - `working`: it is a running oneshot, which is not interrupted.
  * - `troubled`: it hangs while starting, is unhealthy or flaps, perhaps due to the old value.
  */
-export type Readiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
+export type RestartReadiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
-export function readinessOf(model: Model, { unit, machine }: Assignment): Readiness {
+export function restartReadinessOf(model: Model, { unit, machine }: Assignment): RestartReadiness {
   if (!isSchedulable(model.hosts.get(machine))) return 'away';
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   if (state === null) return 'changing';
-  if (isDownOn(model, unit, machine) || isAtRest(model, unit, machine)) return 'idle';
+  if (isDownOn(model, unit, machine) || isFinishedOrSkipped(model, unit, machine)) return 'idle';
   // A copy can serve despite a problem, as after a failed pull. It then counts as up.
   if (isRunning(model, unit, machine) && state.flapping === undefined)
     return isUpOn(model, unit, machine) ? 'up' : 'changing';
@@ -29,6 +34,6 @@ export function readinessOf(model: Model, { unit, machine }: Assignment): Readin
   return activityOf(state) === 'starting' ? 'working' : 'changing';
 }
 
-export function mayBeDown(unit: UnitSpec | undefined): boolean {
+export function allowsDowntime(unit: UnitSpec | undefined): boolean {
   return unit?.requirements.availability.maxUnavailable.amount !== 0;
 }

@@ -1,9 +1,9 @@
 import { activityOf, holdingFailure, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { mayBeLiftedSoon } from '../changes/lifting.ts';
-import { answeringState, checkStatusOn } from '../hosts/unit-status.ts';
+import { mayFailureClearSoon } from '../changes/failure-recovery.ts';
+import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { isForPresentChange } from '../moves/move-progress.ts';
+import { isMoveForLatestChange } from '../moves/move-progress.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 
 /**
@@ -15,7 +15,7 @@ import type { CopyKey } from '../hosts/copy-key.ts';
  * - `held`: a user has to intervene.
  * - `away`: its machine is absent, or musterd was stopped there.
  */
-export type Obstacle = { readonly reason: string } & (
+export type TurnBlocker = { readonly reason: string } & (
   | { readonly type: 'failed' | 'move'; readonly unit: string }
   | { readonly type: 'down'; readonly units: ReadonlySet<string>; readonly limit?: string }
   | { readonly type: 'busy' | 'held' | 'away' }
@@ -27,7 +27,7 @@ export interface TurnContext {
   /** Units that are between two machines. */
   readonly activeMoves: Pick<ReadonlySet<string>, 'has'>;
   /** Whether the copy has been up for long enough. */
-  readonly isProven: (name: string, machine: string) => boolean;
+  readonly isAvailable: (name: string, machine: string) => boolean;
   /** Templates and units of which only one copy is updated until it has lasted `CanarySec=`. */
   readonly canaries?: ReadonlySet<string>;
   /** The output: copies whose turn has come are added here. */
@@ -42,8 +42,8 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
 
 /** Whether a service is starting or has not passed its check yet. Running oneshots do not count. */
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
-  if (checkStatusOn(model, name, machine) === 'pending') return true;
-  const state = answeringState(model, name, machine);
+  if (healthStatusOn(model, name, machine) === 'pending') return true;
+  const state = upToDateState(model, name, machine);
   const activity = state && activityOf(state);
   return (
     (activity === 'starting' || activity === 'restarting') &&
@@ -51,7 +51,7 @@ export function isStartingOn(model: Model, name: string, machine: string): boole
   );
 }
 
-export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
+export function machineAwayBlocker({ hosts }: Model, machine: string): TurnBlocker {
   const reason = hosts.has(machine)
     ? `musterd was stopped on ${machine}`
     : `machine ${machine} is absent`;
@@ -59,11 +59,11 @@ export function awayObstacle({ hosts }: Model, machine: string): Obstacle {
 }
 
 /** Returns a blocker if a stored failure of the rolling change holds the unit back. */
-export function storedFailureOf(model: Model, name: string): Obstacle | null {
+export function changeFailureBlocker(model: Model, name: string): TurnBlocker | null {
   const unit = model.snapshot.units.get(name);
   const failure = unit === undefined ? null : holdingFailure(model.snapshot, unit);
   if (failure === null) return null;
-  if (mayBeLiftedSoon(model, failure))
+  if (mayFailureClearSoon(model, failure))
     return { type: 'busy', reason: `${failure.unit} has to be up first` };
   const isGlobal = model.specs.get(failure.unit)?.requirements.isGlobal === true;
   const where = isGlobal ? ` on ${failure.machine}` : '';
@@ -71,10 +71,10 @@ export function storedFailureOf(model: Model, name: string): Obstacle | null {
 }
 
 /** Returns a blocker if a rolling move of one of these units has failed on every target. */
-export function failedMoveOf(model: Model, names: readonly string[]): Obstacle | null {
+export function failedMoveBlocker(model: Model, names: readonly string[]): TurnBlocker | null {
   const move = model.snapshot.moves?.moves.find((each) => {
     const isOurs = each.isOver === true && each.units.some((name) => names.includes(name));
-    return isOurs && isForPresentChange(model, each);
+    return isOurs && isMoveForLatestChange(model, each);
   });
   return move === undefined ? null : { type: 'held', reason: move.failure ?? move.reason };
 }

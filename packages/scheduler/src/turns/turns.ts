@@ -4,34 +4,39 @@ import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
-import { isProven } from '../placement/arrivals.ts';
-import type { RollingChanges } from '../placement/plan.ts';
+import { isAvailable } from '../placement/availability.ts';
+import type { TurnOutcome } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   changesResources,
-  interruptsItself,
   mayCauseEviction,
   needsOtherMachine,
-  restartsCopy,
+  turnRestartsCopy,
+  updateInterruptsUnit,
 } from './content-change.ts';
-import { renewedGroupOf } from '../moves/departure.ts';
-import { DownBudget, isDownOn, isUpOn, limitOf } from '../moves/down-budget.ts';
-import { routedCopyRefusal } from '../moves/entry-machines.ts';
-import { decideCopies } from './global-turns.ts';
-import { successorObstacle } from './only-instance.ts';
-import type { SteadyUsers } from './steady-users.ts';
-import { unwellTurn } from './unwell-turns.ts';
+import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
 import {
-  awayObstacle,
-  failedMoveOf,
+  DisruptionBudget,
+  formatMaxUnavailable,
+  isDownOn,
+  isUpOn,
+} from '../moves/disruption-budget.ts';
+import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { decideGlobalUnitTurns } from './global-turns.ts';
+import { successorFirstBlocker } from './only-instance.ts';
+import type { CredentialUserCache } from './credential-user-cache.ts';
+import { decideUnhealthyTurn } from './unhealthy-turns.ts';
+import {
+  changeFailureBlocker,
+  failedMoveBlocker,
   holdersOf,
   isStartingOn,
-  storedFailureOf,
+  machineAwayBlocker,
 } from './turn-context.ts';
-import type { Obstacle, TurnContext } from './turn-context.ts';
+import type { TurnBlocker, TurnContext } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
-import { checkStatusOn, hasFailedOn, servesWhileFailing } from '../hosts/unit-status.ts';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { hasFailedOn, healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 
@@ -45,7 +50,7 @@ interface Group {
   /** Instances that the request has created, until they are available. */
   readonly added: Set<string>;
   /** Set if an instance has failed with the new file. */
-  failure: Obstacle | null;
+  failure: TurnBlocker | null;
 }
 
 interface Waiting {
@@ -60,7 +65,7 @@ interface Waiting {
  * updated copies are available, and halts when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
  */
-export function decideTurns(plan: PlanState, steady: SteadyUsers | null): RollingChanges {
+export function decideTurns(plan: PlanState, steady: CredentialUserCache | null): TurnOutcome {
   const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
@@ -69,7 +74,7 @@ export function decideTurns(plan: PlanState, steady: SteadyUsers | null): Rollin
     activeMoves,
     turns,
     canaries,
-    isProven: (name, machine) => isProven(plan, name, machine),
+    isAvailable: (name, machine) => isAvailable(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
   // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
@@ -80,11 +85,11 @@ export function decideTurns(plan: PlanState, steady: SteadyUsers | null): Rollin
 }
 
 /** Decides like `decideTurns`, and returns why each waiting unit does not get its turn now. */
-export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacle> {
-  const { settling, obstacles } = new Turns(context).decide();
+export function findTurnBlockers(context: TurnContext): ReadonlyMap<string, TurnBlocker> {
+  const { settling, blockers } = new Turns(context).decide();
   const credentials = decideCredentialTurns(context, settling);
   for (const turn of credentials.turns) context.turns.add(turn);
-  return new Map([...credentials.obstacles, ...obstacles]);
+  return new Map([...credentials.blockers, ...blockers]);
 }
 
 /**
@@ -94,7 +99,7 @@ export function findObstacles(context: TurnContext): ReadonlyMap<string, Obstacl
 export function applyTurns({ model, turns }: PlanState): void {
   const { pending, hosts, specs } = model;
   for (const turn of turns) {
-    const { unit: name, machine } = copyOf(turn);
+    const { unit: name, machine } = parseCopyKey(turn);
     // A global unit keeps its old requirements until all its copies have the new file.
     if (specs.get(name)?.requirements.isGlobal === true) continue;
     const [unit, host] = [pending.get(name), hosts.get(machine)];
@@ -109,7 +114,7 @@ class Turns {
   readonly #groups = new Map<string, Group>();
   /** The waiting units by name. A unit is removed when it gets its turn. */
   readonly #waiting = new Map<string, Waiting>();
-  readonly #obstacles = new Map<string, Obstacle>();
+  readonly #blockers = new Map<string, TurnBlocker>();
   readonly #settling = new Set<string>();
   readonly #toMove: string[] = [];
   /** Hosts on which a turn changes reservations. Further such turns wait for the next plan. */
@@ -120,7 +125,7 @@ class Turns {
     this.#model = context.model;
   }
 
-  decide(): RollingChanges & { readonly obstacles: ReadonlyMap<string, Obstacle> } {
+  decide(): TurnOutcome & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
     const { pending, specs, snapshot } = this.#model;
     const moved = movingUnits(snapshot);
     const superseded = new Set(
@@ -128,48 +133,48 @@ class Turns {
     );
     for (const next of [...pending.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
       if (superseded.has(next.name)) {
-        this.#obstacles.set(next.name, {
+        this.#blockers.set(next.name, {
           type: 'held',
           reason: 'a newer revision is to change it',
         });
         continue;
       }
-      const obstacle =
+      const blocker =
         specs.get(next.name)?.requirements.isGlobal === true
-          ? decideCopies(this.#context, next)
+          ? decideGlobalUnitTurns(this.#context, next)
           : this.#admit(next, moved);
-      if (obstacle !== null) this.#obstacles.set(next.name, obstacle);
+      if (blocker !== null) this.#blockers.set(next.name, blocker);
     }
     const stopping = unitsStoppedBy(allMoves(snapshot));
-    const budget = new DownBudget(this.#model, new Set([...stopping, ...this.#settling]));
+    const budget = new DisruptionBudget(this.#model, new Set([...stopping, ...this.#settling]));
     for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
       for (const name of spareInstances(this.#model, template)) budget.spare(name);
     for (const group of this.#groups.values()) this.#decideGroup(group, budget);
-    return { settling: this.#settling, toMove: this.#toMove, obstacles: this.#obstacles };
+    return { settling: this.#settling, toMove: this.#toMove, blockers: this.#blockers };
   }
 
   /**
    * Gives the unit its turn if that interrupts nothing, or else queues it in its group.
    * @returns a blocker if neither is possible now
    */
-  #admit(next: UnitSpec, moved: ReadonlySet<string>): Obstacle | null {
+  #admit(next: UnitSpec, moved: ReadonlySet<string>): TurnBlocker | null {
     const { name } = next;
     const model = this.#model;
     const group = this.#groupOf(name);
-    const stored = storedFailureOf(model, name);
+    const stored = changeFailureBlocker(model, name);
     // Prefer the reason of a failed move, which names the machine that was tried last.
     if (stored !== null) return group.failure?.type === 'held' ? group.failure : stored;
     const [holder] = holdersOf(model, name);
     if (holder === undefined) {
-      if (moved.has(name)) return movingObstacle(name);
+      if (moved.has(name)) return movingBlocker(name);
       if (group.failure === null) this.#context.turns.add(copyKey(name, null));
       return group.failure;
     }
     const host = model.hosts.get(holder.machine);
-    if (!isSchedulable(host)) return awayObstacle(model, holder.machine);
+    if (!isSchedulable(host)) return machineAwayBlocker(model, holder.machine);
     const unit = { next, host, group };
     const interrupts =
-      restartsCopy(model, next, holder) ||
+      turnRestartsCopy(model, next, holder) ||
       mayCauseEviction(next, host) ||
       needsOtherMachine(model, next, host);
     if (interrupts) {
@@ -178,9 +183,9 @@ class Turns {
       return null;
     }
     // A moving unit waits, because changing its assignment would cancel the move.
-    const obstacle = moved.has(name) ? movingObstacle(name) : this.#resizeObstacle(unit);
-    if (obstacle === null) this.#giveTurn(unit);
-    return obstacle;
+    const blocker = moved.has(name) ? movingBlocker(name) : this.#resizeBlocker(unit);
+    if (blocker === null) this.#giveTurn(unit);
+    return blocker;
   }
 
   #groupOf(name: string): Group {
@@ -192,7 +197,7 @@ class Turns {
     if (known !== undefined) return known;
     const all = template === null ? [name] : [...(instances.get(template) ?? [])].sort();
     const members = all.filter((each) => snapshot.units.get(each)?.rolling?.id === id);
-    const failure = failedMoveOf(this.#model, members);
+    const failure = failedMoveBlocker(this.#model, members);
     const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
     for (const member of members) if (group.failure === null) this.#review(group, member);
     this.#groups.set(key, group);
@@ -211,7 +216,7 @@ class Turns {
         group.failure = { type: 'failed', unit: name, reason: `${name} has failed` };
         return;
       }
-      if (this.#context.isProven(name, holder.machine)) return;
+      if (this.#context.isAvailable(name, holder.machine)) return;
       this.#settling.add(name);
       group.busy.add(name);
     }
@@ -219,19 +224,19 @@ class Turns {
   }
 
   /** Gives units their turn in order, until one is blocked. The rest wait behind that one. */
-  #decideGroup(group: Group, budget: DownBudget): void {
+  #decideGroup(group: Group, budget: DisruptionBudget): void {
     const ranked = group.waiting.map((unit) => ({ unit, rank: rankOf(this.#model, unit) }));
-    let obstacle = group.failure;
+    let blocker = group.failure;
     for (const { unit } of ranked.sort((a, b) => a.rank - b.rank)) {
       if (!this.#waiting.has(unit.next.name)) continue;
-      obstacle ??= this.#replace(unit, budget);
-      if (obstacle !== null) this.#obstacles.set(unit.next.name, obstacle);
+      blocker ??= this.#replace(unit, budget);
+      if (blocker !== null) this.#blockers.set(unit.next.name, blocker);
     }
   }
 
   /** Gives a unit and its companions their turn, or requests their move. Returns any blocker. */
-  #replace(unit: Waiting, budget: DownBudget): Obstacle | null {
-    const own = this.#obstacleOf(unit, budget);
+  #replace(unit: Waiting, budget: DisruptionBudget): TurnBlocker | null {
+    const own = this.#blockerOf(unit, budget);
     if (own !== null && own.type !== 'move') return own;
     const companions = this.#companionsOf(unit);
     if (own !== null) {
@@ -240,7 +245,7 @@ class Turns {
       if (failure === null) this.#toMove.push(unit.next.name);
       return failure ?? own;
     }
-    const [theirs] = companions.flatMap((each) => this.#obstacleOf(each, budget) ?? []);
+    const [theirs] = companions.flatMap((each) => this.#blockerOf(each, budget) ?? []);
     // A unit that is down does not wait for its companions, which may be waiting for it.
     if (theirs !== undefined && isUpOn(this.#model, unit.next.name, unit.host.id)) return theirs;
     for (const each of theirs === undefined ? [unit, ...companions] : [unit]) {
@@ -251,37 +256,39 @@ class Turns {
   }
 
   /** Returns why the unit cannot be restarted on its machine now, or null if it can. */
-  #obstacleOf(unit: Waiting, budget: DownBudget): Obstacle | null {
+  #blockerOf(unit: Waiting, budget: DisruptionBudget): TurnBlocker | null {
     const { model, activeMoves } = this.#context;
     const { next, host, group } = unit;
     const { name } = next;
     if (group.failure !== null) return group.failure;
-    if (activeMoves.has(name)) return movingObstacle(name);
-    const frozen = routedCopyRefusal(model, name, host.id);
+    if (activeMoves.has(name)) return movingBlocker(name);
+    const frozen = routedCopyStopBlocker(model, name, host.id);
     if (frozen !== null) return { type: 'busy', reason: frozen };
     // Wait for new instances first, because they test the new file without any downtime.
     const added = new Set([...group.added].filter((each) => !isUnplaceable(model, each)));
-    if (added.size > 0 && isUpOn(model, name, host.id)) return unprovenObstacle(added);
+    if (added.size > 0 && isUpOn(model, name, host.id)) return unavailableBlocker(added);
     const awaitsCanary = this.#context.canaries?.has(templateOf(name) ?? name) === true;
     if (awaitsCanary && group.busy.size > 0 && isUpOn(model, name, host.id))
-      return unprovenObstacle(group.busy);
-    const limit = limitOf(next.requirements);
+      return unavailableBlocker(group.busy);
+    const limit = formatMaxUnavailable(next.requirements);
     const size = budget.sizeOf(name);
-    const unwell = unwellTurn(model, next, host.id, { size, busy: group.busy.size });
-    if (unwell === 'waits') return unprovenObstacle(group.busy, ` (${limit})`);
+    const unhealthy = decideUnhealthyTurn(model, next, host.id, { size, busy: group.busy.size });
+    if (unhealthy === 'waits') return unavailableBlocker(group.busy, ` (${limit})`);
     // A unit that hangs while starting must not block the change that fixes it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
-    const refusal = isStarting || unwell === 'goes' ? null : budget.refusal(next);
+    const refusal = isStarting || unhealthy === 'goes' ? null : budget.refusal(next);
     if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
-      if (group.busy.size > 0) return unprovenObstacle(group.busy);
+      if (group.busy.size > 0) return unavailableBlocker(group.busy);
       const why = refusal?.isFinal === true ? 'MaxUnavailable=0' : 'its new content';
       return { type: 'move', unit: name, reason: `${name} has to move because of ${why}` };
     }
-    const move = interruptsItself(model, next, host) ? successorObstacle(model, next, host) : null;
+    const move = updateInterruptsUnit(model, next, host)
+      ? successorFirstBlocker(model, next, host)
+      : null;
     // Another instance may be about to come up, and then this one need not move.
     if (move !== null)
-      return group.busy.size === 0 ? move : unprovenObstacle(group.busy, ` (${limit})`);
-    if (refusal === null) return this.#resizeObstacle(unit);
+      return group.busy.size === 0 ? move : unavailableBlocker(group.busy, ` (${limit})`);
+    if (refusal === null) return this.#resizeBlocker(unit);
     return { type: 'down', units: budget.downWith(name), reason: refusal.reason, limit };
   }
 
@@ -290,7 +297,7 @@ class Turns {
    * it. Several instances of one template are excluded, because they have to take turns.
    */
   #companionsOf(unit: Waiting): Waiting[] {
-    const tied = renewedGroupOf(this.#model, unit.next, unit.host)
+    const tied = updatedAffinityGroupOf(this.#model, unit.next, unit.host)
       .flatMap(({ name }) => this.#waiting.get(name) ?? [])
       .filter(({ group }) => group.id === unit.group.id);
     const counts = new Map<Group, number>();
@@ -299,7 +306,7 @@ class Turns {
     return tied.filter((each) => each !== unit && counts.get(each.group) === 1);
   }
 
-  #resizeObstacle({ next, host }: Waiting): Obstacle | null {
+  #resizeBlocker({ next, host }: Waiting): TurnBlocker | null {
     if (!this.#resized.has(host) || !changesResources(next, host)) return null;
     return { type: 'busy', reason: `another unit on ${host.id} is being changed` };
   }
@@ -307,7 +314,7 @@ class Turns {
   #giveTurn({ next, host, group }: Waiting): void {
     this.#context.turns.add(copyKey(next.name, host.id));
     this.#waiting.delete(next.name);
-    this.#obstacles.delete(next.name);
+    this.#blockers.delete(next.name);
     group.busy.add(next.name);
     if (changesResources(next, host)) this.#resized.add(host);
   }
@@ -320,18 +327,18 @@ class Turns {
 function rankOf(model: Model, { next, host }: Waiting): number {
   const { name } = next;
   if (isDownOn(model, name, host.id)) return 0;
-  if (servesWhileFailing(model, name, host.id)) return 4;
-  if (checkStatusOn(model, name, host.id) === 'failing') return 1;
+  if (servesWhileUnhealthy(model, name, host.id)) return 4;
+  if (healthStatusOn(model, name, host.id) === 'failing') return 1;
   if (hasFailedOn(model, name, host.id)) return 2;
   if (!isUpOn(model, name, host.id)) return 3;
   return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 5 : 4;
 }
 
-function movingObstacle(name: string): Obstacle {
+function movingBlocker(name: string): TurnBlocker {
   return { type: 'busy', reason: `${name} is moving` };
 }
 
-function unprovenObstacle(units: ReadonlySet<string>, more = ''): Obstacle {
+function unavailableBlocker(units: ReadonlySet<string>, more = ''): TurnBlocker {
   const [first = ''] = units;
   return { type: 'down', units, reason: `${first} has to be up first${more}` };
 }

@@ -15,7 +15,7 @@ interface Parts {
   readonly log: Log;
 }
 
-export interface TimerStep {
+export interface TimerRecordWrites {
   readonly writes: readonly TimerWrite[];
   /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
@@ -24,10 +24,10 @@ export interface TimerStep {
 /** An active timer without `Persistent=` is stored at most this often. */
 const restMs = 60_000;
 /** The retry delay of a write. Before that, the snapshot may just not show it yet. */
-const againMs = 2_000;
+const retryMs = 2_000;
 
 /** Keeps the records `timer/<unit>` up to date, for one term of a leader. */
-export class TimerUpdates {
+export class TimerController {
   readonly #parts: Parts;
   /** The latest history of each timer. It can be newer than the record, and outlives the states. */
   readonly #histories = new Map<string, TimerHistory>();
@@ -39,7 +39,7 @@ export class TimerUpdates {
   }
 
   /** @param open - the timers to check; those whose records are up to date are removed from it */
-  decide(snapshot: ClusterSnapshot, open: Set<string>): TimerStep {
+  decide(snapshot: ClusterSnapshot, open: Set<string>): TimerRecordWrites {
     const { clock } = this.#parts;
     const now = clock.monotonic();
     const writes: TimerWrite[] = [];
@@ -65,16 +65,16 @@ export class TimerUpdates {
       const attempt = this.#attempts.get(unit);
       const state = snapshot.states.get(unit)?.get(record?.run?.machine ?? '');
       const mayRest = isActive(state) && state?.timer?.stamp === undefined;
-      const pauseMs = Math.max(mayRest ? restMs : 0, attempt?.expect === expect ? againMs : 0);
+      const pauseMs = Math.max(mayRest ? restMs : 0, attempt?.expect === expect ? retryMs : 0);
       const dueAt = (attempt?.at ?? -Infinity) + pauseMs;
       if (dueAt <= now) writes.push({ unit, record, expect });
-      wakeAt = Math.min(wakeAt, dueAt <= now ? now + againMs : dueAt);
+      wakeAt = Math.min(wakeAt, dueAt <= now ? now + retryMs : dueAt);
     }
     return { writes, wakeAt: wakeAt === Infinity ? null : wakeAt };
   }
 
   /** Never rejects, so that units are placed even if these writes fail. */
-  async write({ writes }: TimerStep): Promise<void> {
+  async write({ writes }: TimerRecordWrites): Promise<void> {
     if (writes.length === 0) return;
     const { leadership, clock, log } = this.#parts;
     try {

@@ -6,26 +6,26 @@ import { missingResources } from '../constraints/resources.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import {
-  checkStatusOn,
-  isOver,
+  hasJobExited,
+  healthStatusOn,
   isRunning,
-  presentState,
-  servesWhileFailing,
+  reportedState,
+  servesWhileUnhealthy,
 } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
-import { renewalOf } from '../model/rolling-units.ts';
-import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
-import { plannedMachine } from '../selection/planned-machine.ts';
-import { bestOf, scorerFor } from '../selection/score.ts';
-import type { DownBudget } from './down-budget.ts';
-import { routedCopyRefusal } from './entry-machines.ts';
-import { orderFor } from './move-group.ts';
-import { endingUnits } from './successors.ts';
+import { pendingSpecForMove } from '../model/rolling-units.ts';
+import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
+import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
+import { bestHost, scorerFor } from '../selection/score.ts';
+import type { DisruptionBudget } from './disruption-budget.ts';
+import { routedCopyStopBlocker } from './entry-machines.ts';
+import { moveOrderFor } from './move-group.ts';
+import { stoppingUnits } from './successors.ts';
 import type { MoveGroup } from './move-group.ts';
-import { presentAssignments } from './move-progress.ts';
+import { liveAssignments } from './move-progress.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
-import { chosenMachine } from '../constraints/sticky.ts';
+import { userMoveTarget } from '../constraints/sticky.ts';
 
 /**
  * The decision about a group of units that should leave its machine:
@@ -34,7 +34,7 @@ import { chosenMachine } from '../constraints/sticky.ts';
  * - `stays`: no other machine can take it, or it is tied to this one.
  * - `held`: another machine could take it, but it must not be stopped.
  */
-export type Departure = { readonly group: MoveGroup } & (
+export type MoveDecision = { readonly group: MoveGroup } & (
   | {
       readonly type: 'goes';
       readonly to: Host;
@@ -48,10 +48,10 @@ export type Departure = { readonly group: MoveGroup } & (
     }
 );
 
-interface Leaving {
+interface MoveOptions {
   /** Whether to ignore running jobs, proxies and `MaxUnavailable=`. */
   readonly isForced: boolean;
-  readonly budget: Pick<DownBudget, 'refusal' | 'spend'>;
+  readonly budget: Pick<DisruptionBudget, 'refusal' | 'spend'>;
   /** Units that are already moving, or that the current plan changes. */
   readonly busy: ReadonlySet<string>;
   /** Whether the units may go to this machine. */
@@ -62,7 +62,12 @@ interface Leaving {
  * Decides whether and where these units move. If they can go now, the move is applied to the model
  * and charged to the budget.
  */
-export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leaving): Departure {
+export function decideMove(
+  model: Model,
+  group: MoveGroup,
+  from: Host,
+  leaving: MoveOptions,
+): MoveDecision {
   const isForSocket = group.some(({ name }) => name.endsWith('.socket'));
   const {
     jobs,
@@ -73,33 +78,33 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
     group.map(({ name }) => name),
     from.id,
   );
-  const standings = group.map((unit) => {
+  const statuses = group.map((unit) => {
     const isStartedAnew = isForSocket || daemons.some((each) => each.unit === unit.name);
-    return standingOf(model, unit, { host: from, busy: leaving.busy, isStartedAnew });
+    return moveStatusOf(model, unit, { host: from, busy: leaving.busy, isStartedAnew });
   });
   // A triggered job does not block here: the move stops the trigger and then waits for the job.
-  const obstacle = obstacleOf(
-    standings.filter(
+  const blocker = blockerOf(
+    statuses.filter(
       ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === group[i]?.name),
     ),
     leaving.isForced,
   );
-  if (obstacle !== null) return { group, ...obstacle };
+  if (blocker !== null) return { group, ...blocker };
   for (const { name } of leaving.isForced ? [] : group) {
-    const reason = routedCopyRefusal(model, name, from.id);
+    const reason = routedCopyStopBlocker(model, name, from.id);
     if (reason !== null) return { group, type: 'waits', reason };
   }
-  const isFinished = standings.every(({ type }) => type === 'finished');
+  const isFinished = statuses.every(({ type }) => type === 'finished');
   if (isFinished && !group.some((unit) => isMisplaced(model, unit, from))) {
     return { group, type: 'stays', reason: 'it has finished its work', isFinished };
   }
-  const isDown = standings.every(({ type }) => type === 'down' || type === 'finished');
-  const isJob = standings.some(({ type }) => type === 'job');
-  const order = isDown || isJob ? 'stop-first' : orderFor(group);
+  const isDown = statuses.every(({ type }) => type === 'down' || type === 'finished');
+  const isJob = statuses.some(({ type }) => type === 'job');
+  const order = isDown || isJob ? 'stop-first' : moveOrderFor(group);
   for (const { name } of group) removeUnit(from, name);
-  const to = findTarget(model, group, { from, ...leaving });
+  const to = findMoveTarget(model, group, { from, ...leaving });
   const refusal =
-    to === null ? null : stopRefusal(group, standings, { order, unpausable, ...leaving });
+    to === null ? null : stopRefusal(group, statuses, { order, unpausable, ...leaving });
   if (to !== null && refusal === null) {
     for (const unit of group) addUnit(to, unit);
     return { group, type: 'goes', to, order, isDown };
@@ -112,25 +117,25 @@ export function depart(model: Model, group: MoveGroup, from: Host, leaving: Leav
 }
 
 /** Returns the machine to which these units would fail over, or null if there is none. */
-export function takeoverHost(model: Model, group: MoveGroup, from: Host): Host | null {
+export function failoverHostFor(model: Model, group: MoveGroup, from: Host): Host | null {
   for (const { name } of group) removeUnit(from, name);
-  const to = findTarget(model, group, { from, isTarget: () => true });
+  const to = findMoveTarget(model, group, { from, isTarget: () => true });
   for (const unit of group) addUnit(from, unit);
   return to;
 }
 
 /** Groups the host's units by `MachineOf=`. Groups that can move without downtime come first. */
-export function groupsOn(model: Model, host: Host): MoveGroup[] {
+export function affinityGroupsOn(model: Model, host: Host): MoveGroup[] {
   const seen = new Set<string>();
   const groups: MoveGroup[] = [];
   for (const name of [...host.placed.keys()].sort()) {
     const unit = host.placed.get(name);
     if (unit === undefined || seen.has(name)) continue;
-    const group = groupOf(model, unit, host);
+    const group = affinityGroupOf(model, unit, host);
     for (const member of group) seen.add(member.name);
     groups.push(group);
   }
-  const interrupts = (group: MoveGroup): number => (orderFor(group) === 'stop-first' ? 1 : 0);
+  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
   return groups.sort((a, b) => interrupts(a) - interrupts(b));
 }
 
@@ -138,17 +143,17 @@ export function groupsOn(model: Model, host: Host): MoveGroup[] {
  * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not.
  * Global units are left out, because they are on the other machines already.
  */
-export function groupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
+export function affinityGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
   return tiedUnits(model, unit, (name) => host.placed.get(name));
 }
 
 /**
- * Like `groupOf`, but with the new specs of units that wait for their turn. A unit that only an old
+ * Like `affinityGroupOf`, but with the new specs of units that wait for their turn. A unit that only an old
  * `MachineOf=` names is left out.
  */
-export function renewedGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
+export function updatedAffinityGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
   const next = (name: string): UnitSpec | undefined =>
-    host.placed.has(name) ? (renewalOf(model, name) ?? host.placed.get(name)) : undefined;
+    host.placed.has(name) ? (pendingSpecForMove(model, name) ?? host.placed.get(name)) : undefined;
   return tiedUnits(model, next(unit.name) ?? unit, next);
 }
 
@@ -183,11 +188,11 @@ function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
  * - `job`: it is doing work that will end.
  * - `finished`: its work is done. Without `Once=yes` it would run again on another machine.
  */
-type Standing =
+type MoveStatus =
   | { readonly type: 'up' | 'down' | 'finished'; readonly reason?: undefined }
   | { readonly type: 'job' | 'waits' | 'stays'; readonly reason: string };
 
-function standingOf(
+function moveStatusOf(
   model: Model,
   unit: UnitSpec,
   {
@@ -200,7 +205,7 @@ function standingOf(
     /** Whether a socket or timer that moves with the unit can start it on the other machine. */
     readonly isStartedAnew: boolean;
   },
-): Standing {
+): MoveStatus {
   const { name, requirements } = unit;
   const { snapshot, unreadableUnits, specs } = model;
   if (snapshot.states.get(name)?.get(host.id)?.kept !== undefined)
@@ -210,10 +215,10 @@ function standingOf(
   if (requirements.machineId !== null && !isMisplaced(model, unit, host)) {
     return { type: 'stays', reason: `${name} has MachineID=${requirements.machineId}` };
   }
-  if (requirements.isSticky && chosenMachine(snapshot, name, host.id) === null) {
+  if (requirements.isSticky && userMoveTarget(snapshot, name, host.id) === null) {
     return { type: 'stays', reason: `${name} has Sticky=yes, and its data are there` };
   }
-  const assignments = presentAssignments(model, name);
+  const assignments = liveAssignments(model, name);
   const copies = new Set([...(snapshot.states.get(name)?.keys() ?? []), host.id]);
   const [holder, ...others] = assignments;
   const isOnlyHere = holder?.machine === host.id && isHolder(holder) && others.length === 0;
@@ -221,7 +226,7 @@ function standingOf(
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
   if (holder.isPaused === true) return { type: 'down' };
-  const state = presentState(model, name, host.id);
+  const state = reportedState(model, name, host.id);
   const download = downloadPhrase(state);
   if (state !== null && download !== null) {
     if (activityOf(state) === 'stopped') return { type: 'down' };
@@ -233,13 +238,13 @@ function standingOf(
   const activity = activityOf(state);
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
-  const check = checkStatusOn(model, name, host.id);
+  const check = healthStatusOn(model, name, host.id);
   if (check === 'failing') {
     const isForced = snapshot.maintenance.get(host.id)?.task?.isForced === true;
-    return { type: !isForced && servesWhileFailing(model, name, host.id) ? 'up' : 'down' };
+    return { type: !isForced && servesWhileUnhealthy(model, name, host.id) ? 'up' : 'down' };
   }
   if (check === 'pending') return { type: 'job', reason: `${name} has not passed its check yet` };
-  if (isOver(model, name, host.id)) return { type: 'finished' };
+  if (hasJobExited(model, name, host.id)) return { type: 'finished' };
   if (isRunning(model, name, host.id)) {
     // If a timer or a person has started the unit, it would not be started on the other machine.
     const isStarted = holder.desiredState === 'loaded' && !isStartedAnew;
@@ -253,13 +258,13 @@ function standingOf(
 }
 
 /** Returns the most lasting reason among the units not to move now, or null if there is none. */
-function obstacleOf(
-  standings: readonly Standing[],
+function blockerOf(
+  statuses: readonly MoveStatus[],
   isForced: boolean,
 ): { readonly type: 'waits' | 'stays'; readonly reason: string } | null {
   for (const type of ['stays', 'waits', 'job'] as const) {
     if (type === 'job' && isForced) continue;
-    for (const each of standings) {
+    for (const each of statuses) {
       if (each.type !== type || each.reason === undefined) continue;
       return { type: type === 'stays' ? type : 'waits', reason: each.reason };
     }
@@ -269,20 +274,20 @@ function obstacleOf(
 
 function stopRefusal(
   group: MoveGroup,
-  standings: readonly Standing[],
+  statuses: readonly MoveStatus[],
   {
     order,
     unpausable,
     isForced,
     budget,
-  }: Pick<Leaving, 'isForced' | 'budget'> & {
+  }: Pick<MoveOptions, 'isForced' | 'budget'> & {
     readonly order: MoveOrder;
     readonly unpausable: string | null;
   },
-): ReturnType<DownBudget['refusal']> {
+): ReturnType<DisruptionBudget['refusal']> {
   if (order === 'successor-first') return null;
   if (unpausable !== null && !isForced) return { reason: unpausable, isFinal: true };
-  const running = group.filter((_, i) => standings[i]?.type === 'up');
+  const running = group.filter((_, i) => statuses[i]?.type === 'up');
   for (const unit of isForced ? [] : running) {
     const refusal = budget.refusal(unit);
     if (refusal !== null) return refusal;
@@ -292,15 +297,15 @@ function stopRefusal(
 }
 
 /** Returns the best other machine that takes the whole group, or null. */
-export function findTarget(
+export function findMoveTarget(
   model: Model,
   group: MoveGroup,
-  { from, isTarget }: { readonly from: Host } & Pick<Leaving, 'isTarget'>,
+  { from, isTarget }: { readonly from: Host } & Pick<MoveOptions, 'isTarget'>,
 ): Host | null {
   const [unit] = group;
-  const planned = plannedMachine(model.snapshot, unit.name);
-  return bestOf(
-    [hostsFor({ model }, group)],
+  const planned = rolloutPlannedMachine(model.snapshot, unit.name);
+  return bestHost(
+    [candidateHostsFor({ model }, group)],
     scorerFor(model, { unit, planned, toReboot: machinesToReboot(model) }),
     (host) =>
       host !== from && isTarget(host.id) && groupRejectionReason({ model }, group, host) === null,
@@ -325,7 +330,7 @@ function mayFindTarget(model: Model, from: Host): boolean {
   return [...hosts.values()].some((host) => {
     if (host === from || host.maintenance !== null) return false;
     const isAway = !isSchedulable(host) && snapshot.machines.get(host.id)?.isShuttingDown !== true;
-    return isAway || endingUnits(model, host).length > 0;
+    return isAway || stoppingUnits(model, host).length > 0;
   });
 }
 
@@ -335,7 +340,7 @@ const maxReasons = 10;
 function noTargetReason(
   model: Model,
   group: MoveGroup,
-  { from, isTarget }: { readonly from: Host } & Pick<Leaving, 'isTarget'>,
+  { from, isTarget }: { readonly from: Host } & Pick<MoveOptions, 'isTarget'>,
 ): string {
   const others = model.schedulable
     .filter((host) => host !== from && isTarget(host.id))

@@ -1,9 +1,9 @@
 import { hasCountersOf, isHolder, nextAfterStop, storedFacts, waitsForTurn } from '@muster/core';
 import type { Assignment, ChangeFailure } from '@muster/core';
-import { hasArrived } from '../hosts/unit-status.ts';
+import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { crashFaultOf, faultOf, requirementsOf } from './faults.ts';
+import { crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
 
 /** How long a copy that crashed after `MinReadySec=` has to stay up to count as recovered. */
 const afterCrashMs = 10 * 60_000;
@@ -31,24 +31,28 @@ function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment):
 export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignment | null {
   const { model, upTimer } = plan;
   const copy = retriedCopy(model, failure);
-  if (copy?.desiredState !== 'launched' || !hasArrived(model, copy.unit, copy.machine)) return null;
+  if (copy?.desiredState !== 'launched' || !hasReachedDesiredState(model, copy.unit, copy.machine))
+    return null;
   const { minReadyMs } = requirementsOf(model, copy).availability;
   const ms = hasCrashedLate(model, failure, copy) ? Math.max(afterCrashMs, minReadyMs) : minReadyMs;
   return upTimer.hasLasted(model.snapshot, copy, ms) ? copy : null;
 }
 
 /** Whether a user has stopped the failed instance, so that the change goes on with the others. */
-export function isSetAside({ snapshot }: Model, failure: ChangeFailure): boolean {
+export function isFailedInstanceStopped({ snapshot }: Model, failure: ChangeFailure): boolean {
   const isStopped = snapshot.units.get(failure.unit)?.desiredState === 'loaded';
   return isStopped && nextAfterStop(snapshot, failure) !== null;
 }
 
 /** Whether the failed copy is starting again, so that the change may soon resume. */
-export function mayBeLiftedSoon(model: Model, failure: ChangeFailure): boolean {
+export function mayFailureClearSoon(model: Model, failure: ChangeFailure): boolean {
   const copy = retriedCopy(model, failure);
   if (copy === null || failure.code === 'companion' || !model.hosts.has(copy.machine)) return false;
   if (hasCrashedLate(model, failure, copy)) return false;
   const unit = model.snapshot.units.get(copy.unit);
   if (unit !== undefined && !hasCountersOf(unit, copy)) return true;
-  return hasArrived(model, copy.unit, copy.machine) || faultOf(model, copy) === null;
+  return (
+    hasReachedDesiredState(model, copy.unit, copy.machine) ||
+    rollingChangeFaultOf(model, copy) === null
+  );
 }

@@ -1,7 +1,7 @@
 import type { TimerRecord, TimerState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
-import { TimerUpdates } from './timer-updates.ts';
+import { TimerController } from './timer-controller.ts';
 
 const name = 'job.timer';
 const file = '[Timer]\nOnCalendar=daily\nPersistent=yes\n';
@@ -16,7 +16,7 @@ function scene(text = file) {
   const timers = new Map<string, TimerRecord>();
   const etcd = { writes: 0, isFull: false };
   const lead = () =>
-    new TimerUpdates({
+    new TimerController({
       clock,
       log: { debug: say, info: say, warn: say, error: say },
       leadership: {

@@ -1,20 +1,20 @@
 import { defaultAvailability, templateOf } from '@muster/core';
-import { hasArrived } from '../hosts/unit-status.ts';
+import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
-import { specOn } from '../model/rolling-units.ts';
-import { isUnlisted } from '../model/copy-address.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
 
 /**
  * Whether this leader has seen the copy up for `MinReadySec=` without a break, so that an older
  * copy may stop. The first copy with a new file needs `CanarySec=`. If the time has not passed yet,
  * this sets a deadline for the next plan.
  */
-export function isProven(plan: PlanState, name: string, machine: string): boolean {
-  if (!hasArrived(plan.model, name, machine)) return false;
+export function isAvailable(plan: PlanState, name: string, machine: string): boolean {
+  if (!hasReachedDesiredState(plan.model, name, machine)) return false;
   // Clients need this time to switch over, so it starts only when the address is published.
-  if (isUnlisted(plan.model, name, machine)) return false;
+  if (isAddressUnpublished(plan.model, name, machine)) return false;
   const { snapshot } = plan.model;
-  const spec = specOn(plan.model, name, machine);
+  const spec = assignedSpecOn(plan.model, name, machine);
   const { minReadyMs } = spec?.requirements.availability ?? defaultAvailability;
   const hasLasted = plan.upTimer.hasLasted(snapshot, { unit: name, machine }, minReadyMs);
   const hasNewFile = spec?.hash === snapshot.units.get(name)?.hash;

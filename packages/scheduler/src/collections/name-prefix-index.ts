@@ -1,5 +1,5 @@
 /** Finds names by prefix. A name that no longer exists may stay until the next sort. */
-export class NameList {
+export class NamePrefixIndex {
   readonly #exists: (name: string) => boolean;
   readonly #maxUnsorted: number;
   #sorted: readonly string[] = [];

@@ -3,9 +3,9 @@ import type { ClusterSnapshot, EtcdMember, TaskChange } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
-import { membersUnknown } from '../reboots/etcd-rule.ts';
-import { catchUpMs, untilSeen } from './read-your-writes.ts';
-import { earliest } from './wake-timer.ts';
+import { etcdMembersUnknownReason } from '../reboots/etcd-rule.ts';
+import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import { earliestDeadline } from './wake-timer.ts';
 import type { TermContext } from './scheduler-options.ts';
 
 type Decided = Reboot & RebootDecision;
@@ -14,9 +14,9 @@ type Decided = Reboot & RebootDecision;
  * Carries out the steps of reboots, for one term of a leader. Its in-memory state only shortens
  * waits and orders the queue, so a new leader is safe without it.
  */
-export class Reboots {
+export class RebootController {
   readonly #context: TermContext;
-  readonly #members: MemberWatch;
+  readonly #members: EtcdMemberProbe;
   /** Since when each condition of `hasLasted` has held, in boot-clock ms. */
   #since: ReadonlyMap<string, number> = new Map();
   /** Machines whose reboot has begun but has not passed its health check, the latest last. */
@@ -26,7 +26,7 @@ export class Reboots {
 
   constructor(context: TermContext) {
     this.#context = context;
-    this.#members = new MemberWatch(context);
+    this.#members = new EtcdMemberProbe(context);
   }
 
   /**
@@ -49,8 +49,8 @@ export class Reboots {
     this.#remember(step, decided);
     // The next plan has to know that the units of this machine count as down.
     const isSeen = (): boolean => view.snapshot().lastCordon !== change.lastCordon;
-    await untilSeen(clock, signal, isSeen);
-    if (!signal.aborted && !isSeen()) await view.refresh(catchUpMs);
+    await waitUntilVisible(clock, signal, isSeen);
+    if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
     return clock.monotonic();
   }
 
@@ -87,7 +87,7 @@ export class Reboots {
       const { isOpen, period } = windowState(group, at);
       if (period !== null) deadlines.add(now + (isOpen ? period.end : period.start) - at);
     }
-    return { decided, wakeAt: earliest([...deadlines]) };
+    return { decided, wakeAt: earliestDeadline([...deadlines]) };
   }
 
   #remember({ id, task, next }: Decided, all: readonly Decided[]): void {
@@ -102,7 +102,7 @@ export class Reboots {
 /** Picks the first step to write. A machine keeps its place in the queue while etcd is probed. */
 function firstStep(decided: readonly Decided[]): Decided | undefined {
   const first = decided.find(({ next, task, why }) => {
-    return next !== undefined || (task.state === 'waiting' && why === membersUnknown);
+    return next !== undefined || (task.state === 'waiting' && why === etcdMembersUnknownReason);
   });
   return first?.next === undefined ? undefined : first;
 }
@@ -135,7 +135,7 @@ const probeEveryMs = 1_000;
 const maxAgeMs = 5_000;
 
 /** Probes the members of etcd in the background, so that a dead one does not block a pass. */
-class MemberWatch {
+class EtcdMemberProbe {
   readonly #context: TermContext;
   #last: { readonly members: readonly EtcdMember[] | null; readonly askedAt: number } = {
     members: null,

@@ -6,7 +6,7 @@ const maxGatherMs = 1_000;
 const enoughUnits = 2_000;
 
 /** Decides how long the scheduler pauses after a pass, for one term of a leader. */
-export class Pace {
+export class PassPacer {
   #waitedMs = 0;
   #gatherMs = 0;
   /** The unit count of the last plan. Infinity makes the first plan count no unit as new. */

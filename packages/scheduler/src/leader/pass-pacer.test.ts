@@ -1,8 +1,8 @@
-import { Pace } from './pace.ts';
+import { PassPacer } from './pass-pacer.ts';
 
 /** Returns the rests after quick passes that see these numbers of units. */
 function rests(machines: number, ...counts: readonly number[]): number[] {
-  const pace = new Pace();
+  const pace = new PassPacer();
   return counts.map((units) => {
     pace.begin();
     pace.planned({ units, machines });
@@ -21,7 +21,7 @@ test('a new leader does not take the units that it finds for a launch', () => {
 });
 
 test('only the time of work causes a rest', () => {
-  const pace = new Pace();
+  const pace = new PassPacer();
   pace.waited(90);
   expect(pace.restMs(100)).toBe(40);
   pace.begin();

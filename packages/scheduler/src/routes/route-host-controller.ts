@@ -8,7 +8,7 @@ import type {
 } from '@muster/core';
 import { warnOnce } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
-import { planHosts } from './plan-hosts.ts';
+import { planRouteHosts } from './plan-hosts.ts';
 
 interface Parts {
   readonly leadership: Pick<Leadership, 'writeRoute'>;
@@ -16,7 +16,7 @@ interface Parts {
   readonly log: Log;
 }
 
-export interface HostStep {
+export interface RouteHostWrites {
   readonly writes: readonly {
     readonly host: string;
     /** Null deletes the record. */
@@ -32,14 +32,14 @@ type Times = Map<string, { readonly revision: Revision; readonly at: number }>;
 
 /** An unused host's record is kept for this long, so that a return needs no new certificate. */
 const unusedMs = 3_600_000;
-const againMs = 1_000;
+const retryMs = 1_000;
 /** The most writes in one pass. Each is a transaction of its own, and delays placements. */
 const maxWrites = 50;
 /** From this many units and hosts on, planning is throttled, as it would dominate each pass. */
 const manyRecords = 500;
 
 /** Keeps the records `route/<host>` up to date, for one term of a leader. */
-export class HostUpdates {
+export class RouteHostController {
   readonly #parts: Parts;
   #removals: Times = new Map();
   /** Delays retries, because the snapshot may just not show the last write yet. */
@@ -52,18 +52,18 @@ export class HostUpdates {
     this.#parts = parts;
   }
 
-  /** Decides which records to write now. The parameters are those of `planHosts`. */
+  /** Decides which records to write now. The parameters are those of `planRouteHosts`. */
   decide(
     snapshot: ClusterSnapshot,
     routed: ReadonlySet<string>,
     addresses: readonly AddressChange[],
-  ): HostStep {
+  ): RouteHostWrites {
     if (routed.size + snapshot.routes.size === 0) return { writes: [], wakeAt: null };
     const now = this.#parts.clock.monotonic();
     if (now < this.#restsUntil && !addresses.some(({ unit }) => routed.has(unit)))
       return { writes: [], wakeAt: this.#restsUntil };
-    const plan = planHosts(snapshot, routed, addresses);
-    const due: HostStep['writes'][number][] = plan.writes.map((record) => {
+    const plan = planRouteHosts(snapshot, routed, addresses);
+    const due: RouteHostWrites['writes'][number][] = plan.writes.map((record) => {
       return { host: record.host, record, expect: record.modRevision };
     });
     const before = this.#removals;
@@ -78,14 +78,14 @@ export class HostUpdates {
       else wakeAt = Math.min(at, wakeAt ?? at);
     }
     const isLarge = snapshot.units.size + snapshot.routes.size >= manyRecords;
-    this.#restsUntil = isLarge && due.length === 0 ? now + againMs : 0;
+    this.#restsUntil = isLarge && due.length === 0 ? now + retryMs : 0;
     for (const [host, { at }] of this.#retries) if (now >= at) this.#retries.delete(host);
     const writes = due.filter(({ host, expect }) => this.#retries.get(host)?.revision !== expect);
-    return { writes: writes.slice(0, maxWrites), wakeAt: due.length > 0 ? now + againMs : wakeAt };
+    return { writes: writes.slice(0, maxWrites), wakeAt: due.length > 0 ? now + retryMs : wakeAt };
   }
 
   /** Never rejects, so that units are placed even if these writes fail. */
-  async write({ writes }: HostStep): Promise<void> {
+  async write({ writes }: RouteHostWrites): Promise<void> {
     const { leadership, clock, log } = this.#parts;
     try {
       for (const { host, record, expect } of writes) {
@@ -100,6 +100,6 @@ export class HostUpdates {
       warnOnce(log, 'cannot store routes, will try again')(err, this.#failures);
     }
     for (const { host, expect } of writes)
-      this.#retries.set(host, { revision: expect, at: clock.monotonic() + againMs });
+      this.#retries.set(host, { revision: expect, at: clock.monotonic() + retryMs });
   }
 }

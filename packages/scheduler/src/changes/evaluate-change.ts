@@ -15,36 +15,45 @@ import type {
   Unit,
 } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { answeringState, hasArrived, isRunning, isAtRest } from '../hosts/unit-status.ts';
+import {
+  hasReachedDesiredState,
+  isFinishedOrSkipped,
+  isRunning,
+  upToDateState,
+} from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { isForPresentChange } from '../moves/move-progress.ts';
-import { isUnlisted } from '../model/copy-address.ts';
+import { isMoveForLatestChange } from '../moves/move-progress.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { crashFaultOf, faultOf, requirementsOf, unforgivenCrash } from './faults.ts';
-import type { Fault } from './faults.ts';
-import { isSetAside, recoveredCopy } from './lifting.ts';
-import { hasAgent, isCurrent, membersOf } from './members.ts';
-import type { Member, Members } from './members.ts';
-import { mayRollBack, withRollback } from './rollbacks.ts';
+import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
+import type { ChangeFault } from './faults.ts';
+import { isFailedInstanceStopped, recoveredCopy } from './failure-recovery.ts';
+import { changeMembersOf, hasRunningAgent, isAssignmentCurrent } from './members.ts';
+import type { ChangeMember, ChangeMembers } from './members.ts';
+import { markForRollback, mayRollBack } from './rollbacks.ts';
 
 /** The status of the rolling change of one template or unit, before this plan gives turns. */
-export interface Review {
+export interface RollingChangeStatus {
   readonly record: ChangeContent;
   /** Whether all copies on machines with an agent are updated, and at least one is available. */
   readonly isComplete: boolean;
   /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
   readonly awaitsCanary: boolean;
   /** The copies that this plan newly marks for a rollback. */
-  readonly rollbacks: readonly Member[];
+  readonly rollbacks: readonly ChangeMember[];
 }
 
 /** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
 const maxForgiven = 64;
 
 /** Evaluates one rolling change. `stored` is null if the change is only beginning. */
-export function reviewChange(plan: PlanState, name: string, stored: Change | null): Review {
+export function evaluateRollingChange(
+  plan: PlanState,
+  name: string,
+  stored: Change | null,
+): RollingChangeStatus {
   const { model } = plan;
-  const all = membersOf(model, name);
+  const all = changeMembersOf(model, name);
   const requests = requestsOf(model, all, stored);
   const isLive = ({ rolling }: Unit): boolean => requests.some(({ id }) => id === rolling?.id);
   const members = {
@@ -53,19 +62,19 @@ export function reviewChange(plan: PlanState, name: string, stored: Change | nul
     updated: all.updated.filter(({ unit }) => isLive(unit)),
   };
   const good = withoutOutdated(model, stored?.good ?? goodFiles(model, all));
-  const standing = afterLifting(plan, all, stored);
+  const remaining = withoutClearedFailures(plan, all, stored);
   const trials = (stored?.trials ?? []).filter((id) => isOnTrial(plan, members, id));
-  const before = { good, requests, trials, ...standing };
+  const before = { good, requests, trials, ...remaining };
   // The snapshot still has a failure that is cleared here, so leave new faults to the next plan.
-  const isLifting = standing.failures.length < (stored?.failures.length ?? 0);
-  const { failures, rollbacks } = isLifting
-    ? { failures: standing.failures, rollbacks: [] }
+  const isClearing = remaining.failures.length < (stored?.failures.length ?? 0);
+  const { failures, rollbacks } = isClearing
+    ? { failures: remaining.failures, rollbacks: [] }
     : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
-  const { isProven, awaitsCanary } = proofOf(plan, members, before);
-  const isComplete = failures.length === 0 && !isLifting && isProven && !awaitsCanary;
-  const judged = { ...before, failures };
+  const { isAvailable, awaitsCanary } = availabilityOf(plan, members, before);
+  const isComplete = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
+  const evaluated = { ...before, failures };
   const record =
-    failures.length === 0 || isLifting ? judged : withoutCompleted(plan, members, judged);
+    failures.length === 0 || isClearing ? evaluated : withoutCompleted(plan, members, evaluated);
   return { record, isComplete, awaitsCanary, rollbacks };
 }
 
@@ -73,7 +82,11 @@ export function reviewChange(plan: PlanState, name: string, stored: Change | nul
  * Removes completed requests from a record that a failure keeps alive, possibly for months. Their
  * files become the last good ones, as does a working file that was forced on an instance.
  */
-function withoutCompleted(plan: PlanState, members: Members, record: ChangeContent): ChangeContent {
+function withoutCompleted(
+  plan: PlanState,
+  members: ChangeMembers,
+  record: ChangeContent,
+): ChangeContent {
   const { model } = plan;
   const isHeld = (unit: Unit): boolean => failureAmong(record.failures, unit) !== null;
   const requests = record.requests.filter(({ id }) => {
@@ -82,8 +95,8 @@ function withoutCompleted(plan: PlanState, members: Members, record: ChangeConte
     if (units.some(isHeld)) return true;
     const waiting = members.waiting.filter(({ unit }) => isOwn(unit));
     const updated = members.updated.filter(({ unit }) => isOwn(unit));
-    const { isProven, awaitsCanary } = proofOf(plan, { units, waiting, updated }, record);
-    return !isProven || awaitsCanary;
+    const { isAvailable, awaitsCanary } = availabilityOf(plan, { units, waiting, updated }, record);
+    return !isAvailable || awaitsCanary;
   });
   const newer = [...record.good].flatMap(([name, good]) => {
     const unit = model.snapshot.units.get(name);
@@ -99,7 +112,11 @@ function withoutCompleted(plan: PlanState, members: Members, record: ChangeConte
 }
 
 /** Lists the active requests. A unit's `rolling.id` cannot tell, because it is never cleared. */
-function requestsOf(model: Model, { units }: Members, stored: Change | null): RollingRequest[] {
+function requestsOf(
+  model: Model,
+  { units }: ChangeMembers,
+  stored: Change | null,
+): RollingRequest[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
   const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
   const added = new Map<string, boolean>();
@@ -121,12 +138,12 @@ function requestsOf(model: Model, { units }: Members, stored: Change | null): Ro
  * Finds the file to roll each waiting instance back to: its old one, if some instance has been up
  * with it. A file of which no copy has a state is assumed to be good, as for `Assignment.wasUp`.
  */
-function goodFiles(model: Model, { units, waiting, updated }: Members): Map<string, string> {
+function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Map<string, string> {
   const copies = [...waiting, ...updated].map(({ copy }) => copy);
   const working = new Set(
     [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
       const known = same.filter(
-        ({ unit, machine }) => answeringState(model, unit, machine) !== null,
+        ({ unit, machine }) => upToDateState(model, unit, machine) !== null,
       );
       return known.length === 0 || known.some((copy) => hasBeenUp(model, copy)) ? [hash] : [];
     }),
@@ -149,13 +166,13 @@ function withoutOutdated({ snapshot, kept }: Model, good: Change['good']): Chang
 }
 
 function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
-  if (answeringState(model, unit, machine)?.check?.hasPassed === true) return true;
-  return isRunning(model, unit, machine) || isAtRest(model, unit, machine);
+  if (upToDateState(model, unit, machine)?.check?.hasPassed === true) return true;
+  return isRunning(model, unit, machine) || isFinishedOrSkipped(model, unit, machine);
 }
 
-function afterLifting(
+function withoutClearedFailures(
   plan: PlanState,
-  { units }: Members,
+  { units }: ChangeMembers,
   stored: Change | null,
 ): Pick<Change, 'failures' | 'forgiven'> {
   const { model } = plan;
@@ -165,9 +182,9 @@ function afterLifting(
     const held = units.filter((unit) => failureAmong(all, unit) === failure);
     if (held.length === 0) return false;
     if (failure.code === 'companion') return hasCause(model, failure);
-    if (isSetAside(model, failure)) return false;
+    if (isFailedInstanceStopped(model, failure)) return false;
     const copy = recoveredCopy(plan, failure);
-    const crash = copy && unforgivenCrash(model, copy);
+    const crash = copy && crashDuringChange(model, copy);
     if (crash !== null) forgiven.push(crash.invocationId ?? '');
     return copy === null;
   });
@@ -184,10 +201,14 @@ function hasCause({ snapshot }: Model, { id }: ChangeFailure): boolean {
  * Whether a loss of this machine would still be blamed on the change. A machine that is cut off
  * stays present until its lease expires, so that time is added.
  */
-function isOnTrial({ model, upTimer, options }: PlanState, members: Members, id: string): boolean {
+function isOnTrial(
+  { model, upTimer, options }: PlanState,
+  members: ChangeMembers,
+  id: string,
+): boolean {
   const copy = members.updated.find((each) => each.copy.machine === id)?.copy;
   if (copy === undefined) return false;
-  if (!hasArrived(model, copy.unit, id)) return true;
+  if (!hasReachedDesiredState(model, copy.unit, id)) return true;
   const ms = requirementsOf(model, copy).availability.minReadyMs + options.certainAfterMs;
   return !upTimer.hasLasted(model.snapshot, copy, ms);
 }
@@ -198,13 +219,13 @@ function isOnTrial({ model, upTimer, options }: PlanState, members: Members, id:
  */
 function withFaults(
   plan: PlanState,
-  members: Members,
+  members: ChangeMembers,
   { record, since }: { readonly record: ChangeContent; readonly since: number },
-): Pick<Review, 'rollbacks'> & Pick<Change, 'failures'> {
+): Pick<RollingChangeStatus, 'rollbacks'> & Pick<Change, 'failures'> {
   const { model } = plan;
   let { failures } = record;
-  const rollbacks: Member[] = [];
-  const note = ({ name, hash, rolling }: Unit, machine: string, fault: Fault): void => {
+  const rollbacks: ChangeMember[] = [];
+  const note = ({ name, hash, rolling }: Unit, machine: string, fault: ChangeFault): void => {
     const request = record.requests.find(({ id }) => id === rolling?.id);
     if (request === undefined || failureAmong(failures, { hash, rolling: request }) !== null)
       return;
@@ -212,17 +233,17 @@ function withFaults(
     if (request.isRestart !== true && record.good.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };
-  for (const member of members.updated.filter(isCurrent)) {
+  for (const member of members.updated.filter(isAssignmentCurrent)) {
     const { unit, copy } = member;
-    const fault = vanishingOf(plan, record, copy.machine) ?? judge(model, member);
+    const fault = vanishingOf(plan, record, copy.machine) ?? faultOfMember(model, member);
     if (fault === null) continue;
     note(unit, copy.machine, fault);
     if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
-    failures = withRollback(failures, member);
+    failures = markForRollback(failures, member);
     rollbacks.push(member);
   }
   for (const move of model.snapshot.moves?.moves ?? []) {
-    if (move.isOver !== true || !isForPresentChange(model, move)) continue;
+    if (move.isOver !== true || !isMoveForLatestChange(model, move)) continue;
     const unit = members.waiting.find((each) => move.units.includes(each.unit.name))?.unit;
     const reason = move.failure ?? move.reason;
     if (unit !== undefined) note(unit, move.to, { code: 'failed', reason, invocationId: null });
@@ -234,7 +255,7 @@ function vanishingOf(
   { model, options }: PlanState,
   { trials }: ChangeContent,
   machine: string,
-): Fault | null {
+): ChangeFault | null {
   if (!options.absentSince.has(machine) || !trials.includes(machine)) return null;
   if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return null;
   const reason = 'its machine has vanished before the new copy had proven itself';
@@ -242,30 +263,33 @@ function vanishingOf(
 }
 
 /** Returns the copy's fault. Without a health check, a rolling move tries other machines first. */
-function judge(model: Model, { unit, copy }: Member): Fault | null {
+function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault | null {
   const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
     return asker.type === 'rolling' && units.includes(unit.name);
   });
-  if (!isTriedElsewhere || requirementsOf(model, copy).check !== null) return faultOf(model, copy);
+  if (!isTriedElsewhere || requirementsOf(model, copy).check !== null)
+    return rollingChangeFaultOf(model, copy);
   const crash = crashFaultOf(model, copy);
   return crash?.code === 'crashed' ? crash : null;
 }
 
-function proofOf(
+function availabilityOf(
   { model, upTimer }: PlanState,
-  { units, waiting, updated }: Members,
+  { units, waiting, updated }: ChangeMembers,
   { good, trials, failures }: ChangeContent,
-): { readonly isProven: boolean; readonly awaitsCanary: boolean } {
+): { readonly isAvailable: boolean; readonly awaitsCanary: boolean } {
   const { snapshot } = model;
-  const hasLasted = (member: Member, ms: number): boolean => {
+  const hasLasted = (member: ChangeMember, ms: number): boolean => {
     const { unit, machine } = member.copy;
-    if (!isCurrent(member) || !hasArrived(model, unit, machine)) return false;
-    return !isUnlisted(model, unit, machine) && upTimer.hasLasted(snapshot, member.copy, ms);
+    if (!isAssignmentCurrent(member) || !hasReachedDesiredState(model, unit, machine)) return false;
+    return (
+      !isAddressUnpublished(model, unit, machine) && upTimer.hasLasted(snapshot, member.copy, ms)
+    );
   };
-  const [proven, unproven] = [[] as Member[], [] as Member[]];
+  const [available, unavailable] = [[] as ChangeMember[], [] as ChangeMember[]];
   for (const member of updated) {
     const { minReadyMs } = requirementsOf(model, member.copy).availability;
-    (hasLasted(member, minReadyMs) ? proven : unproven).push(member);
+    (hasLasted(member, minReadyMs) ? available : unavailable).push(member);
   }
   const launched = units.filter(({ desiredState }) => desiredState === 'launched');
   const needsCanary = launched.some((unit) => {
@@ -275,13 +299,17 @@ function proofOf(
     return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
   });
   const hasCanary = (): boolean =>
-    proven.some((each) => hasLasted(each, requirementsOf(model, each.copy).replacement.canaryMs));
+    available.some((each) =>
+      hasLasted(each, requirementsOf(model, each.copy).replacement.canaryMs),
+    );
   const isBusy =
-    waiting.some(({ copy }) => hasAgent(model, copy.machine)) ||
-    unproven.some(({ copy }) => hasAgent(model, copy.machine) || trials.includes(copy.machine)) ||
+    waiting.some(({ copy }) => hasRunningAgent(model, copy.machine)) ||
+    unavailable.some(
+      ({ copy }) => hasRunningAgent(model, copy.machine) || trials.includes(copy.machine),
+    ) ||
     launched.some((unit) => isBetweenMachines(model, unit));
   return {
-    isProven: launched.length === 0 || (!isBusy && proven.length > 0),
+    isAvailable: launched.length === 0 || (!isBusy && available.length > 0),
     awaitsCanary: needsCanary && !hasCanary(),
   };
 }
@@ -292,6 +320,6 @@ function isBetweenMachines({ snapshot, hosts }: Model, unit: Unit): boolean {
   if (copies.length === 0) return (snapshot.states.get(unit.name)?.size ?? 0) > 0;
   return copies.some((copy) => {
     const isOld = copy.role === 'released' ? waitsForTurn(unit, copy) : copy.isLeaving === true;
-    return isOld && hasAgent({ hosts }, copy.machine);
+    return isOld && hasRunningAgent({ hosts }, copy.machine);
   });
 }

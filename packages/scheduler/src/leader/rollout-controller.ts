@@ -1,8 +1,8 @@
 import { forgetFacts, isRolledOut } from '@muster/core';
 import type { ClusterSnapshot, RolloutStep } from '@muster/core';
-import { nextStep } from '../rollouts/next-step.ts';
-import { catchUpMs, untilSeen } from './read-your-writes.ts';
-import type { Arrivals } from '../placement/up-timer.ts';
+import { nextRolloutStep } from '../rollouts/next-step.ts';
+import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import type { UpSinceTimes } from '../placement/up-timer.ts';
 import type { TermContext } from './scheduler-options.ts';
 
 /** The most steps per project and pass. A rollout needs five, and the rest allows for conflicts. */
@@ -11,11 +11,11 @@ const retryMs = 2_000;
 /** Throttles large rollouts, because each decision has to look at every unit. */
 const restMsPerUnit = 0.25;
 
-/** Carries out the revisions of all projects, for one term of a leader. `nextStep` decides. */
-export class Rollouts {
+/** Carries out the revisions of all projects, for one term of a leader. `nextRolloutStep` decides. */
+export class RolloutController {
   readonly #context: TermContext;
   /** Since when the copies of each project have been up. */
-  readonly #arrivals = new Map<string, Arrivals>();
+  readonly #arrivals = new Map<string, UpSinceTimes>();
   /** The last error of each project, and when to retry, in boot-clock ms. */
   readonly #failures = new Map<string, { readonly why: string; readonly retryAt: number }>();
 
@@ -72,10 +72,10 @@ export class Rollouts {
       const rest = this.#resting.get(name);
       if (rest?.modRevision === project.modRevision && now < rest.until) return rest.until;
       const options = { now, at: clock.now(), arrivals: this.#arrivals.get(name) ?? new Map() };
-      const { step, arrivals, unproven, wakeAt } = nextStep(snapshot, project, options);
+      const { step, arrivals, unavailable, wakeAt } = nextRolloutStep(snapshot, project, options);
       this.#arrivals.set(name, arrivals);
       if (step === null) {
-        const until = now + Math.floor(unproven.size * restMsPerUnit);
+        const until = now + Math.floor(unavailable.size * restMsPerUnit);
         this.#resting.set(name, { modRevision: project.modRevision, until });
         return wakeAt;
       }
@@ -88,8 +88,8 @@ export class Rollouts {
     const { view, leadership, clock, log, signal } = this.#context;
     const result = await leadership.writeRollout(step);
     const isSeen = (): boolean => isOutdated(step, view.snapshot());
-    await untilSeen(clock, signal, isSeen);
-    if (!signal.aborted && !isSeen()) await view.refresh(catchUpMs);
+    await waitUntilVisible(clock, signal, isSeen);
+    if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
     if (result !== 'committed') return;
     const { name: project, revision } = step.project;
     if (step.type === 'units')

@@ -9,18 +9,18 @@ import {
   waitsForTurn,
 } from '@muster/core';
 import {
-  answeringState,
-  checkStatusOn,
   hasClients,
-  hasFinished,
-  isAtRest,
+  hasJobFinished,
+  healthStatusOn,
+  isFinishedOrSkipped,
   isRunning,
+  upToDateState,
 } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isUnlisted } from '../model/copy-address.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { copyKey } from '../hosts/copy-key.ts';
-import { proxyCopyRefusal, routedCopyRefusal } from './entry-machines.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from './entry-machines.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Why units may not go down now. */
@@ -37,7 +37,7 @@ interface Group {
 }
 
 /** The instances of a template, split to save work. Those that are not launched may be missing. */
-export interface Instances {
+export interface TemplateInstances {
   /** The instances that are known to be launched and up. */
   readonly up: ReadonlySet<string>;
   /** The instances whose state still has to be checked. */
@@ -58,10 +58,10 @@ interface Around {
  * is down counts, whatever the reason. A group is all launched instances of a template, all copies
  * of a global unit, or a single unit.
  */
-export class DownBudget {
+export class DisruptionBudget {
   readonly #model: Model;
   readonly #stopping: ReadonlySet<string>;
-  readonly #instancesOf: (template: string) => Instances;
+  readonly #instancesOf: (template: string) => TemplateInstances;
   readonly #groups = new Map<string, Group>();
 
   /**
@@ -71,7 +71,7 @@ export class DownBudget {
   constructor(
     model: Model,
     stopping: ReadonlySet<string>,
-    instancesOf = (template: string): Instances => ({
+    instancesOf = (template: string): TemplateInstances => ({
       up: none,
       others: model.instances.get(template) ?? [],
     }),
@@ -94,7 +94,7 @@ export class DownBudget {
     if (most === 0) return { reason: 'MaxUnavailable=0 does not let it be down', isFinal: true };
     const [first = '', ...others] = [...down].sort();
     const more = others.length === 0 ? ' is' : ` and ${others.length} more are`;
-    const reason = `${first}${more} down or about to be restarted (${limitOf(requirements)})`;
+    const reason = `${first}${more} down or about to be restarted (${formatMaxUnavailable(requirements)})`;
     return { reason, isFinal: false };
   }
 
@@ -107,7 +107,8 @@ export class DownBudget {
     const { name, requirements } = unit;
     if (!hasClients(this.#model, name, machine)) return null;
     const forRoutes =
-      routedCopyRefusal(this.#model, name, machine) ?? proxyCopyRefusal(this.#model, unit, machine);
+      routedCopyStopBlocker(this.#model, name, machine) ??
+      proxyStopBlocker(this.#model, unit, machine);
     if (forRoutes !== null) return forRoutes;
     const { maxUnavailable } = requirements.availability;
     const isGiven = maxUnavailable.isDefault !== true;
@@ -216,12 +217,14 @@ export class DownBudget {
 }
 
 /** Returns a view of the budget that is never charged, so that each unit is checked on its own. */
-export function unspent(budget: DownBudget): Pick<DownBudget, 'refusal' | 'spend'> {
+export function readOnlyBudget(
+  budget: DisruptionBudget,
+): Pick<DisruptionBudget, 'refusal' | 'spend'> {
   return { refusal: (unit) => budget.refusal(unit), spend: () => undefined };
 }
 
 /** Formats `MaxUnavailable=` as it appears in a unit file, for messages. */
-export function limitOf({ availability }: UnitSpec['requirements']): string {
+export function formatMaxUnavailable({ availability }: UnitSpec['requirements']): string {
   const { amount, isPercent } = availability.maxUnavailable;
   return `MaxUnavailable=${amount}${isPercent ? '%' : ''}`;
 }
@@ -233,7 +236,7 @@ function isDownEverywhere(model: Model, name: string): boolean {
     (id) =>
       !model.hosts.has(id) ||
       isDownOn(model, name, id) ||
-      checkStatusOn(model, name, id) === 'failing',
+      healthStatusOn(model, name, id) === 'failing',
   );
 }
 
@@ -242,8 +245,8 @@ function isDownEverywhere(model: Model, name: string): boolean {
  * starting does not count, because it may be a running oneshot.
  */
 export function isDownOn(model: Model, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
-  if (state === null || hasFinished(model, name, machine)) return false;
+  const state = upToDateState(model, name, machine);
+  if (state === null || hasJobFinished(model, name, machine)) return false;
   // After a failed pull there is a problem, but the old container runs on.
   if (state.problem !== null) return !isActive(state);
   return isDown(state) || activityOf(state) === 'restarting';
@@ -261,7 +264,7 @@ export function isUp(model: Model, name: string): boolean {
 /** Whether the unit drains its clients, and this copy's address is not published yet. */
 function awaitsClients(model: Model, name: string, machine: string): boolean {
   const drains = model.specs.get(name)?.requirements.replacement.drainMs != null;
-  return drains && isUnlisted(model, name, machine);
+  return drains && isAddressUnpublished(model, name, machine);
 }
 
 function isRunningAnywhere(model: Model, name: string): boolean {
@@ -282,5 +285,5 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
 /** Whether the copy runs or is down for a good reason, and its machine is not about to reboot. */
 export function isUpOn(model: Model, name: string, machine: string): boolean {
   if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return false;
-  return isRunning(model, name, machine) || isAtRest(model, name, machine);
+  return isRunning(model, name, machine) || isFinishedOrSkipped(model, name, machine);
 }

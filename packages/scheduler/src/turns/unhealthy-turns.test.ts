@@ -20,9 +20,9 @@ describe.each([
     const fleet = `${kind}\n${limit}`;
     const world = new CheckedCluster(4).run(names, checked('bad', fleet));
     world.roll(names, checked('v2', fleet));
-    let unproven = 0;
-    world.finish(() => (unproven = Math.max(unproven, count(world, 'v2') - world.serving())));
-    expect([unproven, count(world, 'v2'), world.started.length]).toEqual([most, 4, 4]);
+    let unavailable = 0;
+    world.finish(() => (unavailable = Math.max(unavailable, count(world, 'v2') - world.serving())));
+    expect([unavailable, count(world, 'v2'), world.started.length]).toEqual([most, 4, 4]);
   });
 
   test('come before those that are up', () => {

@@ -5,18 +5,18 @@ import { describeLoad, loadOf } from '../hosts/load.ts';
 import { ReversePreferences } from './reverse-preferences.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveGroup } from './move-group.ts';
-import { groupRejectionReason, hostsFor } from '../selection/group-filter.ts';
+import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { failuresOf } from '../placement/failures.ts';
+import { storedFailuresOf } from '../placement/failures.ts';
 import {
-  bestOf,
-  compareBeforeLoad,
+  bestHost,
+  compareIgnoringLoad,
   compareScores,
-  isPacked,
+  isPackingPolicy,
   loadScorer,
   scorerFor,
 } from '../selection/score.ts';
-import type { Score, Scorer } from '../selection/score.ts';
+import type { HostScore, HostScorer } from '../selection/score.ts';
 
 /** The working state of a rebalance. Its hosts are mutated as moves are simulated. */
 export interface RebalanceState {
@@ -35,7 +35,7 @@ export function createRebalanceState(model: Model): RebalanceState {
 
 /** A move must reduce the load by at least 1/20 of the load of the fuller machine. */
 const minGainDivisor = 20;
-/** Stands for an infinite `Score.spread`, so that sums can be compared. */
+/** Stands for an infinite `HostScore.spread`, so that sums can be compared. */
 const infiniteSpread = 1e9;
 
 /**
@@ -43,7 +43,7 @@ const infiniteSpread = 1e9;
  * are the same as for new units, but summed over all units. A move that harms others as much as it
  * helps gains nothing, so every rebalance terminates.
  */
-export function betterPlace(
+export function findBetterHost(
   state: RebalanceState,
   group: MoveGroup,
   from: Host,
@@ -55,7 +55,11 @@ export function betterPlace(
 }
 
 /** Whether this particular move is worthwhile, and the new machine can take the group. */
-export function isBetter(state: RebalanceState, group: MoveGroup, { from, to }: MovePath): boolean {
+export function isMoveWorthwhile(
+  state: RebalanceState,
+  group: MoveGroup,
+  { from, to }: MovePath,
+): boolean {
   removeGroup(state, group, from);
   const { of } = groupScorer(state, group);
   const isWorth = isWorthwhile(state, group, { here: of(from), there: of(to) });
@@ -69,7 +73,11 @@ interface MovePath {
   readonly to: Host;
 }
 
-export function move(state: RebalanceState, group: MoveGroup, { from, to }: MovePath): void {
+export function simulateMove(
+  state: RebalanceState,
+  group: MoveGroup,
+  { from, to }: MovePath,
+): void {
   removeGroup(state, group, from);
   addGroup(state, group, to);
 }
@@ -108,13 +116,13 @@ function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improv
   const scorer = groupScorer(state, group);
   const here = scorer.of(from);
   // Fast path: most units are already on the best machine.
-  if (compareBeforeLoad(scorer.optimum, here) >= 0 && !isLighterElsewhere(state, group, here)) {
+  if (compareIgnoringLoad(scorer.optimum, here) >= 0 && !isLighterElsewhere(state, group, here)) {
     return null;
   }
   const isImprovement = (host: Host): boolean =>
     host !== from && isWorthwhile(state, group, { here, there: scorer.of(host) });
-  const to = bestOf(
-    [hostsFor({ model }, group)],
+  const to = bestHost(
+    [candidateHostsFor({ model }, group)],
     scorer,
     (host) => isImprovement(host) && mayTake(model, group, host),
   );
@@ -123,18 +131,18 @@ function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improv
 }
 
 /** Whether some machine is so much less loaded that a full search is worthwhile. */
-function isLighterElsewhere(state: RebalanceState, group: MoveGroup, here: Score): boolean {
+function isLighterElsewhere(state: RebalanceState, group: MoveGroup, here: HostScore): boolean {
   const { model } = state;
-  const [lightest] = hostsFor({ model }, group);
+  const [lightest] = candidateHostsFor({ model }, group);
   if (lightest === undefined) return false;
   if (loadScorer(model.snapshot)(lightest) >= here.load) return false;
   const before = loadWith(state, group, here.host);
-  return isPacked(model.snapshot) || isClearlyLess(before, lightest);
+  return isPackingPolicy(model.snapshot) || isClearlyLess(before, lightest);
 }
 
 function mayTake(model: Model, group: MoveGroup, host: Host): boolean {
   const hasFailed = group.some(
-    ({ name }) => failuresOf(model, name)?.machines.includes(host.id) === true,
+    ({ name }) => storedFailuresOf(model, name)?.machines.includes(host.id) === true,
   );
   if (hasFailed) return false;
   const [unit, ...others] = group;
@@ -149,10 +157,10 @@ function mayTake(model: Model, group: MoveGroup, host: Host): boolean {
  * Scores a host for the whole group, including other units' preferences about its members. The host
  * must not have any unit of the group.
  */
-function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveGroup): Scorer {
+function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveGroup): HostScorer {
   const scorers = group.map((unit) => ({ unit, scorer: scorerFor(model, { unit }) }));
   const last = group.at(-1);
-  const costOn = (host: Host): Scorer['optimum'] => {
+  const costOn = (host: Host): HostScorer['optimum'] => {
     const costs = scorers.map(({ unit, scorer }) => {
       const cost = together(scorer.of(host), reversePreferences.cost(unit, host));
       // Place the unit for now, so that the scores of the remaining members take it into account.
@@ -164,7 +172,7 @@ function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveG
     return sum(costs);
   };
   const load = loadScorer(model.snapshot);
-  const of = (host: Host): Score => ({ ...costOn(host), host, load: load(host) });
+  const of = (host: Host): HostScore => ({ ...costOn(host), host, load: load(host) });
   return {
     of,
     isBetter: (host, than) => compareScores(of(host), than) < 0,
@@ -174,9 +182,9 @@ function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveG
   };
 }
 
-type Costs = Pick<Score, 'disk' | 'preference' | 'avoidedUnits' | 'spread'>;
+type Costs = Pick<HostScore, 'disk' | 'preference' | 'avoidedUnits' | 'spread'>;
 
-function sum(costs: readonly Costs[]): Scorer['optimum'] {
+function sum(costs: readonly Costs[]): HostScorer['optimum'] {
   const total = { disk: 0, preference: 0, avoidedUnits: 0, spread: 0 };
   for (const { disk, preference, avoidedUnits, spread } of costs) {
     total.disk += disk;
@@ -189,7 +197,7 @@ function sum(costs: readonly Costs[]): Scorer['optimum'] {
 }
 
 function together(
-  { disk, preference, avoidedUnits, spread }: Scorer['optimum'],
+  { disk, preference, avoidedUnits, spread }: HostScorer['optimum'],
   others: ReturnType<ReversePreferences['cost']>,
 ): Costs {
   return {
@@ -201,19 +209,19 @@ function together(
 }
 
 interface Scores {
-  readonly here: Score;
-  readonly there: Score;
+  readonly here: HostScore;
+  readonly there: HostScore;
 }
 
 /** The smallest gain in `loadOf` that is worth a move: one unit, with a margin for rounding. */
 const minGain = 1 - 1e-6;
 
 function isWorthwhile(state: RebalanceState, group: MoveGroup, { here, there }: Scores): boolean {
-  const order = compareBeforeLoad(there, here);
+  const order = compareIgnoringLoad(there, here);
   if (order !== 0 || there.load >= here.load) return order < 0;
   const before = loadWith(state, group, here.host);
   const after = loadWith(state, group, there.host);
-  if (isPacked(state.model.snapshot)) return after - before >= minGain;
+  if (isPackingPolicy(state.model.snapshot)) return after - before >= minGain;
   // On a smaller machine, the same units are a larger load.
   return before - after >= minGain && isClearlyLess(before, there.host);
 }

@@ -1,7 +1,7 @@
 import type { Host } from './host.ts';
 
 /** Keeps hosts sorted by load, then by id. A changed load moves only one entry. */
-export class LoadOrder {
+export class HostsByLoad {
   readonly #hosts: readonly Host[];
   readonly #loadOf: (host: Host) => number;
   /** The load by which each host is currently sorted in `#order`, indexed by rank. */

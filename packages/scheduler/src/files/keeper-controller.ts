@@ -2,7 +2,7 @@ import type { ClusterSnapshot, Leadership, Log, Revision } from '@muster/core';
 import { updateAbsences } from '../liveness/absence.ts';
 import { absenceMarginMs } from '../liveness/failure-detector.ts';
 import type { FailureDetectorOptions } from '../liveness/failure-detector.ts';
-import type { Absences } from '../placement/plan.ts';
+import type { AbsenceTimes } from '../placement/plan.ts';
 import { chooseKeepers } from './choose-keepers.ts';
 
 export interface KeeperOptions {
@@ -19,7 +19,7 @@ interface Parts
   readonly log: Log;
 }
 
-export interface KeeperStep {
+export interface KeeperListPlan {
   /** The new list of keepers. Null if the record is unchanged. */
   readonly write: { readonly machines: readonly string[]; readonly expect: Revision } | null;
   /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
@@ -28,12 +28,12 @@ export interface KeeperStep {
 
 /** A keeper is replaced after this long an absence. A reboot is shorter, and causes no transfer. */
 const maxAbsenceMs = 10 * 60_000;
-const againMs = 1_000;
+const retryMs = 1_000;
 
 /** Keeps the record `keepers` up to date, for one term of a leader. */
-export class KeeperUpdates {
+export class KeeperController {
   readonly #parts: Parts;
-  #absentSince: Absences = new Map();
+  #absentSince: AbsenceTimes = new Map();
   /** The last write. Its retry is delayed, because the snapshot may just not show it yet. */
   #tried: { readonly expect: Revision; readonly until: number } | null = null;
 
@@ -41,21 +41,21 @@ export class KeeperUpdates {
     this.#parts = parts;
   }
 
-  decide(snapshot: ClusterSnapshot): KeeperStep {
+  decide(snapshot: ClusterSnapshot): KeeperListPlan {
     const now = this.#parts.clock.monotonic();
     const servers = this.#parts.servers?.();
-    if (servers === null) return { write: null, wakeAt: now + againMs };
+    if (servers === null) return { write: null, wakeAt: now + retryMs };
     const { overdue, wakeAt } = this.#timeAbsences(snapshot, now);
     const machines = chooseKeepers({ snapshot, servers: servers ?? null, overdue });
     const { machines: stored = [], modRevision: expect = 0 } = snapshot.keepers ?? {};
     if (machines.join() === stored.join()) return { write: null, wakeAt };
     const tried = this.#tried;
     if (tried?.expect === expect && now < tried.until) return { write: null, wakeAt: tried.until };
-    return { write: { machines, expect }, wakeAt: now + againMs };
+    return { write: { machines, expect }, wakeAt: now + retryMs };
   }
 
   /** Never rejects, so that units are placed even if this write fails. */
-  async write({ write }: KeeperStep): Promise<void> {
+  async write({ write }: KeeperListPlan): Promise<void> {
     if (write === null) return;
     const { leadership, clock, log } = this.#parts;
     const { machines, expect } = write;
@@ -66,7 +66,7 @@ export class KeeperUpdates {
     } catch (err) {
       log[level]({ err }, 'cannot store which machines keep files, will try again');
     }
-    this.#tried = { expect, until: clock.monotonic() + againMs };
+    this.#tried = { expect, until: clock.monotonic() + retryMs };
   }
 
   #timeAbsences(

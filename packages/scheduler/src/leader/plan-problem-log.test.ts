@@ -1,16 +1,16 @@
 import type { Log, Refusal } from '@muster/core';
-import type { Unplaced } from '../placement/plan.ts';
-import { PlanReport } from './plan-report.ts';
+import type { UnplacedUnit } from '../placement/plan.ts';
+import { PlanProblemLog } from './plan-problem-log.ts';
 
 function reported() {
   const lines: { unit: string; reasons: string[] }[] = [];
   const write = (fields: object): void => {
-    const { unit, machines } = fields as Unplaced;
+    const { unit, machines } = fields as UnplacedUnit;
     lines.push({ unit, reasons: machines.map(({ reason }) => reason) });
   };
   const silent = (): void => {};
   const log: Log = { debug: silent, info: silent, warn: write, error: silent };
-  const report = new PlanReport(log);
+  const report = new PlanProblemLog(log);
   const logReasons = (...refusals: Refusal[]): void => {
     const machines = refusals.map((refusal, i) => ({ machine: `m${i}`, ...refusal }));
     const unplaced = [{ unit: 'a.service', reason: 'no machine can take it', machines }];

@@ -1,12 +1,12 @@
 import type { Log } from '@muster/core';
-import type { Unplaced } from '../placement/plan.ts';
+import type { UnplacedUnit } from '../placement/plan.ts';
 import type { Plan } from '../placement/plan.ts';
 
 /** An unplaced unit, a unit without attempts left, or a `Replaces=` cycle. */
-type Problem = Unplaced | Plan['exhausted'][number] | { readonly units: readonly string[] };
+type Problem = UnplacedUnit | Plan['exhausted'][number] | { readonly units: readonly string[] };
 
 /** Logs what a plan could not do. A problem is logged again only if its reasons have changed. */
-export class PlanReport {
+export class PlanProblemLog {
   readonly #log: Log;
   #before = new Map<string, Problem>();
 
@@ -39,7 +39,7 @@ function isAlike(a: Problem, b: Problem): boolean {
   return isSame(a, b) || summaryOf(a) === summaryOf(b);
 }
 
-function isSame(a: Unplaced, b: Unplaced): boolean {
+function isSame(a: UnplacedUnit, b: UnplacedUnit): boolean {
   return (
     a.reason === b.reason &&
     a.machines.length === b.machines.length &&
@@ -51,7 +51,7 @@ function isSame(a: Unplaced, b: Unplaced): boolean {
 }
 
 /** Summarizes the refusals without machine names and free amounts, which change with every unit. */
-function summaryOf({ reason, machines }: Unplaced): string {
+function summaryOf({ reason, machines }: UnplacedUnit): string {
   const kinds = new Set(machines.map((each) => each.scarce ?? each.reason));
   return JSON.stringify([reason, ...[...kinds].sort()]);
 }

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { NameList } from './name-list.ts';
+import { NamePrefixIndex } from './name-prefix-index.ts';
 
 const name = fc.stringMatching(/^[ab@é]{0,3}$/);
 
@@ -12,7 +12,10 @@ test('finds each existing name with a prefix once, after any additions and remov
       fc.integer({ min: 1, max: 5 }),
       (first, steps, most) => {
         const there = new Set(first);
-        const list = new NameList(first, { exists: (each) => there.has(each), maxUnsorted: most });
+        const list = new NamePrefixIndex(first, {
+          exists: (each) => there.has(each),
+          maxUnsorted: most,
+        });
         for (const one of steps) {
           if (one.isAdded) there.add(one.name);
           else there.delete(one.name);

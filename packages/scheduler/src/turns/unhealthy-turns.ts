@@ -1,6 +1,6 @@
 import { lastGoodFile, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { checkStatusOn, servesWhileFailing } from '../hosts/unit-status.ts';
+import { healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /**
@@ -10,17 +10,17 @@ import type { Model } from '../model/model.ts';
  * @param group - its size, and how many members have had their turn and are not available yet
  * @returns null if the copy is healthy, inactive or has no check
  */
-export function unwellTurn(
+export function decideUnhealthyTurn(
   model: Model,
   next: UnitSpec,
   machine: string,
   group: { readonly size: number; readonly busy: number },
 ): 'goes' | 'waits' | null {
-  const status = checkStatusOn(model, next.name, machine);
+  const status = healthStatusOn(model, next.name, machine);
   if (status === null || status === 'passing') return null;
   const most = unitsThatMayBeDown(next.requirements.availability.maxUnavailable, group.size);
   if (group.busy < Math.max(1, most)) return 'goes';
-  const mayGo = isWayBack(model, next, machine) && !servesWhileFailing(model, next.name, machine);
+  const mayGo = isWayBack(model, next, machine) && !servesWhileUnhealthy(model, next.name, machine);
   return mayGo ? 'goes' : 'waits';
 }
 

@@ -1,25 +1,25 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isHolder, templateOf } from '@muster/core';
 import type { Assignment, ChangedRecords } from '@muster/core';
-import { answeringState, hasArrived, hasFailedOn } from '../hosts/unit-status.ts';
-import { isUnlisted } from '../model/copy-address.ts';
+import { hasFailedOn, hasReachedDesiredState, upToDateState } from '../hosts/unit-status.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
 import { newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { isUp } from '../moves/down-budget.ts';
-import type { Instances } from '../moves/down-budget.ts';
-import { runKey } from '../placement/up-timer.ts';
+import { isUp } from '../moves/disruption-budget.ts';
+import type { TemplateInstances } from '../moves/disruption-budget.ts';
+import { invocationKey } from '../placement/up-timer.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
-import { mayBeDown, readinessOf } from './readiness.ts';
+import { allowsDowntime, restartReadinessOf } from './readiness.ts';
 
-/** The subset of units that is enough to decide the next credential turns. See `SteadyUsers`. */
-export interface Sample {
+/** The subset of units that is enough to decide the next credential turns. See `CredentialUserCache`. */
+export interface CredentialUserSample {
   readonly outdated: ReadonlySet<string>;
   /** The first unit of each queue of steady units. It represents those behind it. */
   readonly firsts: ReadonlySet<string>;
   readonly usersOf: (credential: string) => Iterable<string>;
   /** Returns the steady units with the new value that are not available yet, and one that is. */
   readonly onTrial: (credential: string) => readonly string[];
-  readonly instancesOf: (template: string) => Instances;
+  readonly instancesOf: (template: string) => TemplateInstances;
 }
 
 /** A queue of steady units that wait for the same credentials. */
@@ -40,8 +40,8 @@ interface Users {
  * it has a single, healthy copy. Only the first waiting one can get a turn, and one available unit
  * represents all the updated ones. This is only a cache: plans are the same without it.
  */
-export class SteadyUsers {
-  readonly #instances = new Map<string, Record<keyof Instances, Set<string>>>();
+export class CredentialUserCache {
+  readonly #instances = new Map<string, Record<keyof TemplateInstances, Set<string>>>();
   readonly #unsteadyOutdated = new Set<string>();
   readonly #lines = new Map<string, Line>();
   readonly #lineOf = new Map<string, Line>();
@@ -55,10 +55,10 @@ export class SteadyUsers {
 
   /** Updates the cache after a model update. Returns null while no unit awaits a credential. */
   static update(
-    known: SteadyUsers | null,
+    known: CredentialUserCache | null,
     model: Model,
     changed: ChangedRecords,
-  ): SteadyUsers | null {
+  ): CredentialUserCache | null {
     if (model.credentials.outdated.size === 0) return null;
     const { isAll, credentials, files, changes, units, addresses, assignments, states } = changed;
     const concernsMany = isAll || credentials.size + files.size + changes.size > 0;
@@ -67,7 +67,7 @@ export class SteadyUsers {
       concernsMany ||
       !isDeepStrictEqual(known.#corrupt, model.snapshot.corrupt)
     )
-      return new SteadyUsers(model);
+      return new CredentialUserCache(model);
     const names = new Set([...units, ...addresses, ...assignments.keys(), ...states.keys()]);
     for (const id of changed.machines)
       for (const name of model.assigned.get(id) ?? []) names.add(name);
@@ -76,7 +76,7 @@ export class SteadyUsers {
   }
 
   /** @param timer - is queried for each updated steady unit, which keeps its time running */
-  sample(model: Model, timer: UpTimer): Sample {
+  sample(model: Model, timer: UpTimer): CredentialUserSample {
     const { credentials, snapshot } = model;
     const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
     const firsts = new Set([...this.#lines.values()].flatMap(firstOf));
@@ -87,20 +87,20 @@ export class SteadyUsers {
     };
     const onTrial = (credential: string): string[] => {
       const users: string[] = [];
-      let hasProven = false;
+      let hasAvailable = false;
       this.#usersOf(model, credential).restarted.forEach(({ run, minReadyMs }, name) => {
-        const isProven = timer.hasRunLasted(run, minReadyMs);
-        if (!isProven || !hasProven) users.push(name);
-        hasProven ||= isProven;
+        const isAvailable = timer.hasRunLasted(run, minReadyMs);
+        if (!isAvailable || !hasAvailable) users.push(name);
+        hasAvailable ||= isAvailable;
       });
       return users;
     };
     const outdated = new Set([...this.#unsteadyOutdated, ...firsts]);
-    const instancesOf = (template: string): Instances => this.#instancesOf(model, template);
+    const instancesOf = (template: string): TemplateInstances => this.#instancesOf(model, template);
     return { outdated, firsts, usersOf, onTrial, instancesOf };
   }
 
-  #instancesOf(model: Model, template: string): Instances {
+  #instancesOf(model: Model, template: string): TemplateInstances {
     const known = this.#instances.get(template);
     if (known !== undefined) return known;
     const instances = { up: new Set<string>(), others: new Set<string>() };
@@ -129,7 +129,7 @@ export class SteadyUsers {
       instances?.[copy === null ? 'others' : 'up'].add(name);
     if (copy === null && model.credentials.outdated.has(name)) this.#unsteadyOutdated.add(name);
     else this.#unsteadyOutdated.delete(name);
-    this.#lineUp(name, newer.length === 0 ? null : JSON.stringify([mayBeDown(spec), newer]));
+    this.#lineUp(name, newer.length === 0 ? null : JSON.stringify([allowsDowntime(spec), newer]));
     for (const [credential, { unsteady, restarted }] of this.#users) {
       unsteady.delete(name);
       restarted.delete(name);
@@ -137,7 +137,7 @@ export class SteadyUsers {
       if (copy === null || spec === undefined) unsteady.add(name);
       else {
         const { minReadyMs } = spec.requirements.availability;
-        restarted.set(name, { run: runKey(model.snapshot, copy), minReadyMs });
+        restarted.set(name, { run: invocationKey(model.snapshot, copy), minReadyMs });
       }
     }
   }
@@ -174,14 +174,14 @@ function steadyCopy(model: Model, name: string): Assignment | null {
   if (copy === undefined || !isHolder(copy) || copy.hash !== model.specs.get(name)?.hash)
     return null;
   const { machine } = copy;
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const isSteady =
     state?.problem === null &&
     state.kept === undefined &&
-    readinessOf(model, copy) === 'up' &&
-    hasArrived(model, name, machine) &&
+    restartReadinessOf(model, copy) === 'up' &&
+    hasReachedDesiredState(model, name, machine) &&
     !hasFailedOn(model, name, machine) &&
-    !isUnlisted(model, name, machine) &&
+    !isAddressUnpublished(model, name, machine) &&
     isUp(model, name);
   return isSteady ? copy : null;
 }

@@ -2,8 +2,8 @@ import type { Machine } from '@muster/core';
 import type { Keepers } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
-import { KeeperUpdates } from './keeper-updates.ts';
-import type { KeeperOptions } from './keeper-updates.ts';
+import { KeeperController } from './keeper-controller.ts';
+import type { KeeperOptions } from './keeper-controller.ts';
 
 const minute = 60_000;
 const say = (): void => undefined;
@@ -14,7 +14,7 @@ function scene(numbers: readonly number[], options: KeeperOptions = {}) {
   const cluster = new PlannedCluster();
   const etcd = { since: -minute as number | null, writes: 0, isFull: false };
   let keepers: Keepers | null = null;
-  const updates = new KeeperUpdates({
+  const updates = new KeeperController({
     ...options,
     clock,
     log: { debug: say, info: say, warn: say, error: say },

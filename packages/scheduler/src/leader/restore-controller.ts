@@ -1,17 +1,17 @@
 import { previewAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { storedRoutes } from '../addresses/address-routes.ts';
-import { addressChange } from '../addresses/listed-copies.ts';
+import { planAddressChange } from '../addresses/listed-copies.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import { UpTimer } from '../placement/up-timer.ts';
-import type { Arrivals } from '../placement/up-timer.ts';
-import { planAcceptance } from '../restores/plan-acceptance.ts';
-import { planReleases } from '../restores/plan-releases.ts';
-import type { ReleasePlan } from '../restores/plan-releases.ts';
-import { planHosts } from '../routes/plan-hosts.ts';
-import { logChanges } from './log-changes.ts';
-import { catchUpMs } from './read-your-writes.ts';
+import type { UpSinceTimes } from '../placement/up-timer.ts';
+import { planRestoreAcceptance } from '../restores/plan-acceptance.ts';
+import { planKeptCopyReleases } from '../restores/plan-releases.ts';
+import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
+import { planRouteHosts } from '../routes/plan-hosts.ts';
+import { logPlacementChanges } from './log-changes.ts';
+import { catchUpTimeoutMs } from './read-your-writes.ts';
 import { writeAddresses } from './write-records.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -22,12 +22,12 @@ const reportMs = 3_000;
  * Does the leader's part of a restore: it ends the hold once an operator has accepted, and releases
  * kept units. Each step follows from the records, so that the next leader can continue.
  */
-export class Restores {
+export class RestoreController {
   readonly #context: TermContext;
   /** When this leader first saw each machine during the hold, in boot-clock ms. */
   readonly #seenAt = new Map<string, number>();
   #existed: ReadonlySet<string> = new Set();
-  #arrivals: Arrivals | undefined;
+  #arrivals: UpSinceTimes | undefined;
 
   constructor(context: TermContext) {
     this.#context = context;
@@ -45,7 +45,7 @@ export class Restores {
     const reportedAt = Math.max(0, ...this.#seenAt.values()) + reportMs;
     if (now < reportedAt) return reportedAt;
     await this.#nextStep(model, restore);
-    await this.#context.view.refresh(catchUpMs);
+    await this.#context.view.refresh(catchUpTimeoutMs);
     return clock.monotonic() + 100;
   }
 
@@ -61,11 +61,11 @@ export class Restores {
     if (snapshot.moves !== null) return leadership.writeMoves([], snapshot.moves.modRevision);
     if (snapshot.rebalance !== null)
       return leadership.writeRebalance(null, snapshot.rebalance.modRevision);
-    const changes = planAcceptance(model);
+    const changes = planRestoreAcceptance(model);
     if (changes.length > 0) {
       const results = await leadership.commit(changes);
       const committed = changes.filter((_, i) => results[i] === 'committed');
-      return logChanges(log, committed);
+      return logPlacementChanges(log, committed);
     }
     const circumstances = { failed: absent, isOnItsWay: () => true };
     // A routed copy that is not kept may have got another port since the backup.
@@ -73,10 +73,14 @@ export class Restores {
       (name) => storedRoutes(snapshot, name).length > 0 && !model.unreadableUnits.has(name),
     );
     const addresses = [...new Set([...kept, ...routed])].flatMap(
-      (name) => addressChange(model, name, circumstances) ?? [],
+      (name) => planAddressChange(model, name, circumstances) ?? [],
     );
     // Write the routes of kept units first, because proxies use the records once the hold ends.
-    const { writes } = planHosts(snapshot, new Set([...snapshot.units.keys(), ...kept]), addresses);
+    const { writes } = planRouteHosts(
+      snapshot,
+      new Set([...snapshot.units.keys(), ...kept]),
+      addresses,
+    );
     for (const record of writes)
       await leadership.writeRoute(record.host, record, record.modRevision);
     if (writes.length > 0) return undefined;
@@ -92,7 +96,7 @@ export class Restores {
   }
 
   /** Decides which kept copies to release. `plan` has to be made from this model. */
-  decide(model: Model, plan: Plan): ReleasePlan {
+  decide(model: Model, plan: Plan): KeptCopyReleasePlan {
     const { kept, snapshot } = model;
     if (kept.size + snapshot.releases.size + this.#existed.size === 0)
       return { release: [], remove: [], wakeAt: null };
@@ -101,10 +105,10 @@ export class Restores {
     const changing = new Set(plan.changes.map(({ unit }) => unit));
     const timer = new UpTimer({ now: this.#context.clock.monotonic(), arrivals: this.#arrivals });
     this.#arrivals = timer.arrivals;
-    return planReleases(model, { changing, existed: this.#existed }, timer);
+    return planKeptCopyReleases(model, { changing, existed: this.#existed }, timer);
   }
 
-  async write({ release, remove }: ReleasePlan): Promise<void> {
+  async write({ release, remove }: KeptCopyReleasePlan): Promise<void> {
     if (release.length + remove.length === 0) return;
     const { leadership, view, clock, log } = this.#context;
     const origin = { by: 'the leader', at: clock.now() };
@@ -112,6 +116,6 @@ export class Restores {
     const revision = await leadership.writeReleases(writes, remove);
     if (revision === null) return;
     for (const { unit, machine } of writes) log.info({ unit, machine }, 'a kept unit is released');
-    await view.atLeast(revision, catchUpMs);
+    await view.atLeast(revision, catchUpTimeoutMs);
   }
 }
