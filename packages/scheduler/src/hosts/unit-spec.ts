@@ -10,7 +10,7 @@ export interface UnitSpec {
   readonly requirements: Requirements;
   readonly conflicts: readonly Glob[];
   readonly replaces: readonly Glob[];
-  /** A cache key of all requirements that decide which machines suit the unit: `machineRequirementsKey`. */
+  /** A cache key of the requirements that decide which machines suit the unit. */
   readonly machineKey: string;
   /** A cache key of `machineKey` and the unit's resources. Null if it needs no resources. */
   readonly resourceKey: string | null;

@@ -77,7 +77,7 @@ export function upToDateState(
   return answers(model, state, assignment) ? state : null;
 }
 
-/** A copy kept since a restore never answers, so its state counts while it waits for its turn. */
+/** A copy kept since a restore acknowledges no assignment, so it counts while awaiting a turn. */
 function answers({ snapshot }: WithSnapshot, state: UnitState, assignment: Assignment): boolean {
   if (state.kept === undefined) return state.answers >= assignment.modRevision;
   const unit = snapshot.units.get(state.unit);

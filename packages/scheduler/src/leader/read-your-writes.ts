@@ -41,8 +41,7 @@ export class ReadYourWrites {
 
   /** Has to be called after writing. @param written - in the order in which they were committed */
   end(written: readonly PlacementChange[]): void {
-    // A change without a placement before and after only removes assignments, so do not wait for
-    // it.
+    // A change with no placement before or after only removes assignments, so it is not awaited.
     const isVisible = (c: PlacementChange): boolean =>
       c.placement !== null || c.placementRevision !== 0;
     this.#unseen = written.findLast(isVisible) ?? null;

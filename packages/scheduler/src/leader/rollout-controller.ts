@@ -11,7 +11,7 @@ const retryMs = 2_000;
 /** Throttles large rollouts, because each decision has to look at every unit. */
 const restMsPerUnit = 0.25;
 
-/** Carries out the revisions of all projects, for one term of a leader. `nextRolloutStep` decides. */
+/** Writes the steps that `nextRolloutStep` decides for each project, for one term of a leader. */
 export class RolloutController {
   readonly #context: TermContext;
   /** Since when the copies of each project have been up. */

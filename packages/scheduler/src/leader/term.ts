@@ -54,7 +54,7 @@ const maxReasons = 10;
  */
 const maxFirstChanges = 1_000;
 
-/** What a term takes over from the scheduler, because it outlasts a change of the leader. */
+/** The state that the scheduler keeps from one term to the next. */
 interface SchedulerState {
   readonly specCache: UnitSpecCache;
   readonly report: PlanProblemLog;

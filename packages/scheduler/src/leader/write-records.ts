@@ -82,7 +82,7 @@ export async function writeMoves(
   return true;
 }
 
-/** Like `writeRollingChanges`, but for the `rebalance` record, which must have the revision `expect`. */
+/** Like `writeRollingChanges`, but for the `rebalance` record at the revision `expect`. */
 export async function writeRebalanceRecord(
   { view, leadership, clock, log, signal }: TermContext,
   step: RebalanceStep,

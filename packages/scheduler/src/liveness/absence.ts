@@ -3,7 +3,7 @@ import type { AbsenceTimes } from '../placement/plan.ts';
 export interface AbsenceInput {
   /** Machines that have assignments but no presence now. */
   readonly absent: ReadonlySet<string>;
-  /** Absent machines that reported their shutdown. They count as failed at once. */
+  /** Absent machines that reported their shutdown. They count as failed even in an etcd outage. */
   readonly shutDown: ReadonlySet<string>;
   /** The current time, in boot-clock ms. */
   readonly now: number;

@@ -72,6 +72,7 @@ export interface BrakeReleaseDelay {
  * Delays the release of the brake by `graceMs` after each machine returns. Machines that vanished
  * together come back one by one, and the last few would otherwise look like a new, smaller loss
  * whose units should fail over.
+ * @param graceMs - the longest expected time between two returns
  */
 export function delayBrakeRelease(
   before: BrakeReleaseDelay | null,

@@ -17,8 +17,8 @@ export interface Model extends ConstraintContext {
   readonly schedulable: readonly Host[];
   readonly index: HostIndex;
   /**
-   * Maps units with an unreadable record or file, or with a `keptSinceRestoreReason`, to the problem. Plans
-   * leave these units untouched.
+   * Maps each unit that plans leave untouched to the reason: its record or file is unreadable, or
+   * it is kept since a restore.
    */
   readonly unreadableUnits: ReadonlyMap<string, string>;
   /** The units with a copy that is kept since a restore. Their records may not exist. */
@@ -34,7 +34,7 @@ export interface Model extends ConstraintContext {
   /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
   readonly groupCounts: GroupCounts;
-  /** Which units follow which others by `MachineOf=`. */
+  /** The graph of `MachineOf=`: which units have to share a machine with which others. */
   readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /** Which units replace which others by `Replaces=`. */
   readonly replacements: ReplacementGraph;

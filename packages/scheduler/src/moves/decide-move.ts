@@ -148,8 +148,8 @@ export function affinityGroupOf(model: Model, unit: UnitSpec, host: Host): MoveG
 }
 
 /**
- * Like `affinityGroupOf`, but with the new specs of units that wait for their turn. A unit that only an old
- * `MachineOf=` names is left out.
+ * Like `affinityGroupOf`, but with the new specs of units that wait for their turn. A unit that
+ * only an old `MachineOf=` names is left out.
  */
 export function updatedAffinityGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup {
   const next = (name: string): UnitSpec | undefined =>

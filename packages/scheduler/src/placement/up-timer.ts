@@ -2,7 +2,7 @@ import { isActive } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 
-/** When this leader first saw each invocation of a copy up, in boot-clock ms. See `invocationKey`. */
+/** For each `invocationKey`, when this leader first saw that copy up, in boot-clock ms. */
 export type UpSinceTimes = ReadonlyMap<string, number>;
 
 /**

@@ -273,8 +273,7 @@ export class IncrementalModel {
     this.#markDirty(name);
     const spec =
       typeof read === 'object' ? withPendingSticky(this.#pending.get(name), read) : undefined;
-    // Skip a unit whose spec is unchanged, unless a rolling change gives its copies different
-    // files.
+    // Skip a unit with an unchanged spec, unless its copies may differ in a rolling change.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
     this.#setSpec(name, spec);

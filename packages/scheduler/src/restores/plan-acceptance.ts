@@ -7,7 +7,8 @@ import { assignmentFor, sameAssignment } from '../placement/changes.ts';
 import { previousMachines } from '../placement/left-machines.ts';
 
 /**
- * Returns the changes that reconcile the restored records with what the machines run. Pure.
+ * Returns the changes that reconcile the restored records with what the machines run. Once they
+ * are written, it returns none. Pure.
  *
  * It adds no assignment, and only removes those on machines that do not run the unit. The first
  * plan after the hold then places the unit where its copy is. So a machine that claims a unit gets

@@ -1,7 +1,7 @@
 import { isRolledOut, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 
-/** Returns the machine that an unfinished rollout's preview chose for the unit. */
+/** Returns the machine that the preview of a project's unfinished rollout chose for the unit. */
 export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;

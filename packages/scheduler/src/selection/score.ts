@@ -16,7 +16,7 @@ export interface HostScore {
   readonly failedOn: number;
   /** 0 if a copy of the unit runs there, 1 if other units are being evicted for it, or else 2. */
   readonly existingCopy: number;
-  /** The negated number of units there whose `MachineOf=` names this unit. */
+  /** The negated count of units there whose `MachineOf=` names this unit, and so need it there. */
   readonly followers: number;
   /** 1 if musterd cannot write to a disk there, so that the unit probably cannot either. */
   readonly disk: number;

@@ -44,8 +44,8 @@ export function needsOtherMachine(model: Model, next: UnitSpec, host: Host): boo
 }
 
 /**
- * Whether the new file may lead to an eviction from this host: of a unit that it conflicts with or
- * replaces, or of the unit itself, because of a new `MachineOf=`.
+ * Whether the new file may make a later plan evict a unit from this host: a younger one that it
+ * conflicts with, one that it replaces, or the unit itself, because of a new `MachineOf=`.
  */
 export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
   const before = host.placed.get(next.name)?.requirements;

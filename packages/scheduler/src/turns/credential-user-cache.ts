@@ -11,10 +11,10 @@ import { invocationKey } from '../placement/up-timer.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
 import { allowsDowntime, restartReadinessOf } from './readiness.ts';
 
-/** The subset of units that is enough to decide the next credential turns. See `CredentialUserCache`. */
+/** The subset of units that is enough to decide which copies restart next for a credential. */
 export interface CredentialUserSample {
   readonly outdated: ReadonlySet<string>;
-  /** The first unit of each queue of steady units. It represents those behind it. */
+  /** The first unit of each queue of healthy single-copy units. It stands in for the rest. */
   readonly firsts: ReadonlySet<string>;
   readonly usersOf: (credential: string) => Iterable<string>;
   /** Returns the steady units with the new value that are not available yet, and one that is. */

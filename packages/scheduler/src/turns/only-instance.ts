@@ -57,7 +57,7 @@ export function successorFirstBlocker(
   next: UnitSpec,
   host: Host,
 ): TurnBlocker | null {
-  // Fast path: `chooseRestartStrategy` scans all instances, and one plan can update thousands of copies.
+  // Fast path: choosing a strategy scans all instances, and a plan can update thousands of copies.
   const { isDefault } = next.requirements.availability.maxUnavailable;
   if (isDefault !== true || !serves(model, next.name, host.id)) return null;
   const way = chooseRestartStrategy(model, next, host);
