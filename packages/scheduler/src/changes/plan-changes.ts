@@ -17,7 +17,7 @@ type StatusByName = ReadonlyMap<string, RollingChangeStatus>;
 
 /**
  * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves
- * and turns are decided, and `changeWrites` after them.
+ * and turns are decided, and `planChangeRecordWrites` after them.
  */
 export function evaluateRollingChanges(plan: PlanState): StatusByName {
   const { pending, snapshot } = plan.model;

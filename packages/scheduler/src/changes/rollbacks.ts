@@ -35,7 +35,6 @@ function mayBeStopped(
   { waiting, updated, failures }: Parameters<typeof mayRollBack>[2],
 ): boolean {
   if (!hasClients(model, copy.unit, copy.machine)) return true;
-
   const others = [...waiting, ...updated]
     .map((each) => each.copy)
     .filter((other) => other !== copy && hasRunningAgent(model, other.machine));

@@ -30,6 +30,7 @@ import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
 import { chooseRestartStrategy } from '../turns/only-instance.ts';
 import type { Model } from '../model/model.ts';
 import { storedFailuresOf } from '../placement/failures.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
 export function explainUnit(
@@ -191,10 +192,9 @@ function otherPlaces(
     .map((machine) => {
       return { machine, verdict: 'unreadable', reason: 'its record does not parse' };
     });
-  const open = new Set(model.schedulable.map(({ id }) => id));
   for (const host of model.hosts.values()) {
     if (known.has(host.id)) continue;
-    if (!open.has(host.id)) {
+    if (!isSchedulable(host)) {
       others.push({ machine: host.id, verdict: 'away', reason: 'musterd was stopped there' });
       continue;
     }

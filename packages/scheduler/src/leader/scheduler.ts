@@ -16,7 +16,6 @@ export class Scheduler {
   readonly #options: SchedulerOptions;
   readonly #specCache: UnitSpecCache = new Map();
   readonly #report: PlanProblemLog;
-
   #compactMs: number | null;
 
   constructor(options: SchedulerOptions) {

@@ -33,6 +33,7 @@ import type { MoveRecordWrites } from '../moves/mover.ts';
 import { Rebalancer } from '../moves/rebalancer.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import {
+  endCredentialTrials,
   guardByRollingChanges,
   writeAddresses,
   writeBrakeAndLosses,
@@ -40,7 +41,6 @@ import {
   writeRebalanceRecord,
   writeRollingChanges,
 } from './write-records.ts';
-import { endCredentialTrials } from './end-trials.ts';
 
 const resyncMs = 30_000;
 const savedRestMs = 100;

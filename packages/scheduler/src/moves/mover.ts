@@ -79,7 +79,6 @@ class Mover {
       ...plan.changes.map(({ unit }) => unit),
       ...underWay.flatMap(({ units }) => units),
     ]);
-
     this.#budget = new DisruptionBudget(
       model,
       new Set([

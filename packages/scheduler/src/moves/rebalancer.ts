@@ -136,7 +136,6 @@ export class Rebalancer {
 /** Returns the record without its finished moves, with the count and any failure updated. */
 function endedBy(before: Rebalance, { moves }: Pick<Plan, 'moves'>): RebalanceRecord {
   const { modRevision: _, ...record } = before;
-
   const done = moves.filter(({ progress }) => progress.type === 'done').length;
   const [failure] = moves.flatMap(({ progress }) => (progress.type === 'fails' ? [progress] : []));
   const end = record.end ?? (failure && { type: 'failed' as const, reason: failure.reason });

@@ -87,7 +87,8 @@ export function chooseHost(
   }
   if (reservedHost !== undefined && refuse(reservedHost) === null)
     return freeChoice(reservedHost, []);
-  const released = [...schedulableHosts(plan, releasedOn(wanted))];
+  const releasedOn = [...wanted.keys()].filter((id) => wanted.get(id)?.role === 'released');
+  const released = [...schedulableHosts(plan, releasedOn)];
   const scorer = scorerFor(plan.model, {
     unit,
     failedOn,
@@ -215,11 +216,6 @@ function schedulableHosts(
 ): Iterable<Host> {
   const found = machines.flatMap((machine) => hosts.get(machine) ?? []);
   return index.inOrder(found.filter(isSchedulable));
-}
-
-function releasedOn(wanted: DesiredPlacements): string[] {
-  const released = [...wanted.values()].filter(({ role }) => role === 'released');
-  return released.map(({ machine }) => machine);
 }
 
 function endingElsewhereReason(

@@ -2,7 +2,7 @@ import type { Unit } from '@muster/core';
 import { assignmentsOf, evict } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { evictionReason } from '../constraints/filter.ts';
-import { startTermination } from '../hosts/host.ts';
+import { isSchedulable, startTermination } from '../hosts/host.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -29,7 +29,7 @@ export function evictUnfitUnits(plan: PlanState, units: readonly Unit[]): void {
         startTermination(host, unit.name, spec);
         continue;
       }
-      if (isAway(plan.model, host)) continue;
+      if (!isSchedulable(host)) continue;
       const reason = unfitReason(plan.model, spec, host);
       if (reason === null) relocateIfOutgrown(plan, { unit: spec, host, stored });
       else evict(plan, { unit: spec, host, reason });
@@ -55,7 +55,7 @@ export function preemptInPlace(plan: PlanState, { name }: Unit): void {
     return;
   for (const { machine } of assignmentsOf(plan, name)) {
     const host = plan.model.hosts.get(machine);
-    if (host?.placed.has(name) !== true || isAway(plan.model, host)) continue;
+    if (host?.placed.has(name) !== true || !isSchedulable(host)) continue;
     const check = checkReplacedUnits(plan, unit, host);
     if (check.type === 'occupied')
       preempt(plan, { to: unit, host, moves: check.moves, absent: null });
@@ -63,14 +63,7 @@ export function preemptInPlace(plan: PlanState, { name }: Unit): void {
   }
 }
 
-/** Whether musterd was stopped there. The units run on, but no agent could stop them. */
-function isAway({ snapshot }: Model, host: Host): boolean {
-  return snapshot.machines.get(host.id)?.awaySince !== null;
-}
-
-/**
- * Returns why a unit has to leave its machine, or null. Nothing leaves where musterd is stopped.
- */
+/** Returns why a unit has to leave, or null. Where musterd is stopped, no agent could stop it. */
 export function unfitReason(model: Model, unit: UnitSpec, host: Host): string | null {
-  return isAway(model, host) ? null : evictionReason(model, unit, host);
+  return isSchedulable(host) ? evictionReason(model, unit, host) : null;
 }

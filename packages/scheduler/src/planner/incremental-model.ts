@@ -469,11 +469,10 @@ function updateHostContents(
   { name, unit }: { readonly name: string; readonly unit: UnitSpec | undefined },
 ): void {
   const assignment = snapshot.assignments.get(name)?.get(host.id);
-  const isKnown = assignment !== undefined || snapshot.states.get(name)?.has(host.id) === true;
   const holds = assignment !== undefined && isHolder(assignment) && unit !== undefined;
   if (holds) addUnit(host, unit);
   else removeUnit(host, name);
-  if (isKnown && !holds) markTerminating(host, name, unit ?? null);
+  if (!holds && isKnownOn(snapshot, name, host.id)) markTerminating(host, name, unit ?? null);
   else markTerminated(host, name);
   allocateForOldUnitFiles(host.hostResources, snapshot, { unit: name, machine: host.id });
   host.index.resourcesChanged(host);

@@ -1,5 +1,5 @@
 import { isHolder } from '@muster/core';
-import type { Assignment, Placement, Unit } from '@muster/core';
+import type { Assignment, Unit } from '@muster/core';
 import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/changes.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -24,7 +24,8 @@ export function isSettled(model: Model, unit: Unit): boolean {
     return false;
   }
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  const machines = stored.map(({ machine, role }) => ({ machine, role })).sort(byMachine);
+  const machines = stored.map(({ machine, role }) => ({ machine, role }));
+  machines.sort((a, b) => (a.machine < b.machine ? -1 : 1));
   const failures = storedFailuresOf(model, name);
   if (!isSamePlacement(snapshot.placements.get(name), { machines, failures })) return false;
   if (!isWanted(unit)) return machines.length === 0;
@@ -68,10 +69,4 @@ function mayStay(
     areJobRunsSettled(model.snapshot, unit, assignment) &&
     unfitReason(model, spec, host) === null
   );
-}
-
-type Place = Placement['machines'][number];
-
-function byMachine(a: Place, b: Place): number {
-  return a.machine < b.machine ? -1 : 1;
 }

@@ -47,7 +47,6 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
   const copies = holders.filter(
     ({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine),
   );
-
   // Moving units are skipped, because changing their assignment would cancel the move.
   const moving = movingUnits(model.snapshot);
   const taken = new Set(
@@ -136,7 +135,6 @@ function restartMsOf(model: Model, { unit, machine }: Assignment): number | null
 /** Whether the copy can be restarted now. Where musterd is stopped, its state may be stale. */
 function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): boolean {
   const isRebooting = snapshot.maintenance.get(copy.machine)?.task?.state === 'rebooting';
-
   return isSchedulable(hosts.get(copy.machine)) && !isRebooting && !unreadableUnits.has(copy.unit);
 }
 

@@ -79,7 +79,6 @@ class Decision {
 
   constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: CredentialUserSample) {
     const { model, turns } = context;
-
     this.#context = context;
     this.#model = model;
     this.#units = sample ?? model.credentials;
