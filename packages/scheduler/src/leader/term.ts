@@ -20,7 +20,7 @@ import { PlanSelfCheck } from '../planner/self-check.ts';
 import { PassPacer } from './pass-pacer.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
-import { RebootController } from './reboot-controller.ts';
+import { RebootCoordinator } from './reboot-coordinator.ts';
 import { RestoreController } from './restore-controller.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import type { TermContext } from './scheduler-options.ts';
@@ -92,7 +92,7 @@ export class Term {
   readonly #selfCheck: PlanSelfCheck;
   readonly #failureDetector: FailureDetector;
   readonly #rollouts: RolloutController;
-  readonly #reboots: RebootController;
+  readonly #reboots: RebootCoordinator;
   readonly #restores: RestoreController;
   readonly #routes: RouteHostController;
   readonly #timers: TimerController;
@@ -115,7 +115,7 @@ export class Term {
     this.#selfCheck = new PlanSelfCheck(context);
     this.#failureDetector = new FailureDetector(context);
     this.#rollouts = new RolloutController(context);
-    this.#reboots = new RebootController(context);
+    this.#reboots = new RebootCoordinator(context);
     this.#restores = new RestoreController(context);
     this.#routes = new RouteHostController(context);
     this.#timers = new TimerController(context);

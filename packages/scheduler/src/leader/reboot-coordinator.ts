@@ -14,7 +14,7 @@ type Decided = Reboot & RebootDecision;
  * Carries out the steps of reboots, for one term of a leader. Its in-memory state only shortens
  * waits and orders the queue, so a new leader is safe without it.
  */
-export class RebootController {
+export class RebootCoordinator {
   readonly #context: TermContext;
   readonly #members: EtcdMemberProbe;
   /** Since when each condition of `hasLasted` has held, in boot-clock ms. */
