@@ -18,7 +18,7 @@ import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
 import { PlanSelfCheck } from '../planner/self-check.ts';
 import { PassPacer } from './pass-pacer.ts';
-import { PlanProblemLog } from './plan-problem-log.ts';
+import type { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
 import { RebootCoordinator } from './reboot-coordinator.ts';
 import { RestoreController } from './restore-controller.ts';
@@ -139,7 +139,7 @@ export class Term {
     const { compactMs } = this.#shared;
     const unsubscribe = view.onChange(() => this.#loop.kick());
     const duties = [
-      whileLeading?.({ view, leadership }, signal),
+      whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
       this.#loop.run(signal),
       new GarbageCollector({ view, leadership, clock, log, compactMs }).run(signal),
     ];
