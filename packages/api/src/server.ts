@@ -13,7 +13,6 @@ import type { RoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
 import { httpStatusOfError, sendError } from './http/exchange.ts';
-import type { Forwarder } from './http/forwarder.ts';
 import { HttpError } from './http/http-error.ts';
 import { createPeers } from './http/peers.ts';
 import type { Peers } from './http/peers.ts';
@@ -34,7 +33,6 @@ import type { Operations } from './v1/openapi.ts';
 export interface ApiServerOptions extends Omit<RoutesOptions, 'peers'> {
   /** If absent, other machines are called over plain HTTP. */
   readonly peers?: Peers;
-  readonly forward?: Forwarder;
   readonly log: Log;
   /** Number of rows on a page of a list in fleet's API, 1 to 65,535. Default: 100. */
   readonly fleetTokenLimit?: number;

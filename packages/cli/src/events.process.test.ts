@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
-import { createApiServer, createForwarder } from '@muster/api';
+import { createApiServer } from '@muster/api';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
 import { clock, m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { CliCluster, Ended } from './testing/cli-cluster.ts';
@@ -262,7 +262,6 @@ describe('events -f', () => {
       self: { machineId: m1, hostname: 'box', version: '1.2.3' },
       clock,
       log: { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} },
-      forward: createForwarder(null),
     });
     await again.listen([socket]);
     await follower.seen(/meanwhile\.service/);

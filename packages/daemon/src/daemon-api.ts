@@ -1,4 +1,4 @@
-import { clusterForwarder, createApiServer, createForwarder, createPeers } from '@muster/api';
+import { createApiServer, createPeers } from '@muster/api';
 import type {
   ApiServer,
   ApiServerOptions,
@@ -11,7 +11,7 @@ import type { RunResult } from '@muster/core';
 import type { Config, ListenAddress } from '@muster/host';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 
-interface DaemonApiOptions extends Omit<ApiServerOptions, 'forward' | 'peers'> {
+interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
   readonly inherited: readonly InheritedSocket[];
   /** The path of the socket for the group `muster-read`. */
   readonly readSocket: string;
@@ -39,10 +39,6 @@ export class DaemonApi {
       ...options,
       peers: this.peers,
       outageReason: () => this.outageReason,
-      forward: (url, path, signal, machine) =>
-        access === undefined || this.#tls === null
-          ? createForwarder(this.#tls)(url, path, signal)
-          : clusterForwarder(this.#tls, access)(url, path, signal, machine),
     });
   }
 

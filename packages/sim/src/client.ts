@@ -176,7 +176,7 @@ function withReportedStates(units: UnitRegistry): Parameters<typeof writeUnits>[
       return typeof member === 'function' ? member.bind(target) : member;
     },
   });
-  return { units: found, inspector: { status: refuse }, forward: refuse, self: { machineId: '' } };
+  return { units: found, inspector: { status: refuse }, self: { machineId: '' } };
 }
 
 /** Destroys a unit and submits it again as it was, at once. */

@@ -1,7 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import { realTimer, withTimeout } from '@muster/core';
 import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
-import type { Forwarder } from '../http/forwarder.ts';
 import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
@@ -9,7 +8,6 @@ import type { PeerContext } from '../http/peers.ts';
 export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
   readonly inspector: Pick<Inspector, 'status'>;
-  readonly forward?: Forwarder;
   readonly self: { readonly machineId: string };
 }
 

@@ -95,10 +95,3 @@ async function ask(
     return failed('gives an answer that is not valid');
   return { at: sample.at, units: sample.units };
 }
-
-/** `collectUsage` for the benchmark, which still passes the option `forward`. */
-export const askMachines = (
-  chosen: readonly UsageSourceMachine[],
-  { forward, ...asker }: Omit<Asker, 'peers'> & { forward: PeerContext },
-  signal: AbortSignal,
-) => collectUsage(chosen, { ...asker, peers: forward.peers }, signal);

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import { askMachines, clusterForwarder, keptConnectionMs } from '@muster/api';
+import { collectUsage, createPeers, keptConnectionMs } from '@muster/api';
 import type { TlsMaterial } from '@muster/api';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
 import { createAuthorities, createKey, issueFirstServer, machineName } from '@muster/trust';
@@ -26,10 +26,7 @@ export async function useRows(count: number): Promise<Row[]> {
   const certificates = await Promise.all(ids.map(async (id) => [id, await tlsOf(id)]));
   const self = { machineId: idOf(0), hostname: 'bench', version: '0' };
   const registry = openFakeRegistry(new MemoryStore({ clock }), self);
-  const forward = clusterForwarder(await tlsOf(self.machineId), {
-    role: 'server',
-    registry: registry.access,
-  });
+  const peers = createPeers(await tlsOf(self.machineId), { registry: registry.access });
   // musterd has read the revocations long before a round.
   await registry.access.follow();
   const child = fork(process.argv[1] ?? '', ['--counters']);
@@ -42,9 +39,9 @@ export async function useRows(count: number): Promise<Row[]> {
     for (const round of ['the first round', 'a later round']) {
       const before = process.cpuUsage();
       const began = performance.now();
-      const { missing } = await askMachines(
+      const { missing } = await collectUsage(
         chosen,
-        { forward, clock, self },
+        { peers, clock, self },
         new AbortController().signal,
       );
       const failed = missing.find(({ code }) => code === 'failed');

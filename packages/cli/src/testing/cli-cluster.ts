@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiServer, createForwarder } from '@muster/api';
+import { createApiServer } from '@muster/api';
 import type { ApiServer, BackupSource } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { Inspector } from '@muster/core';
@@ -98,7 +98,6 @@ export class CliCluster {
       standing: () => `Machine ${machineId.slice(0, 8)}: as it stands`,
       clock,
       log,
-      forward: createForwarder(null),
       runner: this.runner,
       keptFiles: this.kept,
       trees: this.keepers.storeOf(machineId),

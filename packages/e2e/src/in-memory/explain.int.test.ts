@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiServer, createForwarder } from '@muster/api';
+import { createApiServer } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
@@ -101,7 +101,6 @@ beforeAll(async () => {
     self: { machineId: ids[2] ?? '', hostname: 'last', version: 'test' },
     clock,
     log: silent,
-    forward: createForwarder(null),
   });
   const [endpoint = ''] = await server.listen([`unix:${dir}/api.sock`]);
   client = createApiClient({ endpoint });

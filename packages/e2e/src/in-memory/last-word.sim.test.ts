@@ -56,7 +56,6 @@ function liveStates(): Parameters<typeof writeUnits>[0] {
   return {
     units: registry.units,
     inspector: { status: async (name) => `  Active: ${await stateOf(name)}` },
-    forward: () => Promise.reject(new Error('there is no other machine')),
     self: { machineId: 'm1' },
   };
 }

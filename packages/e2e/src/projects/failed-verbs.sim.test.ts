@@ -1,11 +1,4 @@
-import {
-  createForwarder,
-  moveUnit,
-  retryChange,
-  waitForUnits,
-  writeDrain,
-  writeUnits,
-} from '@muster/api';
+import { moveUnit, retryChange, waitForUnits, writeDrain, writeUnits } from '@muster/api';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
@@ -33,7 +26,7 @@ function writer(): Parameters<typeof moveUnit>[0] {
 
 function write(...requests: UnitRequest[]): Promise<readonly UnitResultBody[]> {
   const inspector = { status: () => Promise.resolve('') };
-  const options = { ...writer(), inspector, forward: createForwarder(null) };
+  const options = { ...writer(), inspector };
   return writeUnits({ ...options, self: { machineId: 'm1' } }, requests, { by: 'operator' });
 }
 

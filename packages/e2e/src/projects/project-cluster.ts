@@ -1,11 +1,4 @@
-import {
-  applyProject,
-  createForwarder,
-  planProject,
-  planUnits,
-  renderRollout,
-  writeUnits,
-} from '@muster/api';
+import { applyProject, planProject, planUnits, renderRollout, writeUnits } from '@muster/api';
 import type { ClusterSnapshot } from '@muster/core';
 import type {
   AppliedBody,
@@ -85,7 +78,6 @@ export class ProjectCluster extends MemoryCluster {
     const options = {
       units: registry.units,
       inspector,
-      forward: createForwarder(null),
       self: { machineId: id },
     };
     await writeUnits(options, requests, { by: 'operator' });

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createForwarder } from '../../../api/src/http/forwarder.ts';
+import { createPeers, getFromPeer } from '../../../api/src/http/peers.ts';
 import { ListenerSet } from '../../../api/src/listen/listener-set.ts';
 import { checkCertificates } from './certificate-problems.ts';
 import type { Config } from './config-model.ts';
@@ -99,7 +99,13 @@ async function isAnswered(cert: string): Promise<boolean> {
   const [bound = ''] = await listeners.set(['tcp:127.0.0.1:0'], { ...access, tls });
   try {
     const url = bound.replace('tcp:', 'https://');
-    const answer = await createForwarder(tls)(url, '/', new AbortController().signal);
+    const request = {
+      machine: 'other',
+      apiUrl: url,
+      path: '/',
+      signal: new AbortController().signal,
+    };
+    const answer = await getFromPeer({ peers: createPeers(tls) }, request);
     for await (const _ of answer.body) continue;
     return answer.status === 200;
   } catch {
