@@ -20,7 +20,7 @@ import type { Terminal } from './output/terminal.ts';
 async function main(): Promise<void> {
   const terminal = openTerminal(process.stdout, process.stderr, process.env);
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // The reader of a pipe has ended, as in `musterctl … | head`.
+    // The process reading our output has exited, as in `musterctl … | head`.
     if (error.code === 'EPIPE') process.exit(exitStatus.ok);
     terminal.printError(`error: cannot write the output: ${fileProblem(error).text}`);
     process.exit(exitStatus.failed);

@@ -67,12 +67,12 @@ export async function defineProgram(
     if (only === null || verb === only) (await load())(program, context);
   }
   program.hook('preAction', (_, verb) => {
-    // A verb that waits finds the global --timeout among its own options, see `WaitOptions`.
+    // Copy the global --timeout into the options of verbs that wait, see `WaitOptions`.
     const waits = verb.getOptionValue('block') !== undefined;
     if (waits) verb.setOptionValue('timeout', program.getOptionValue('timeout'));
     return preferDottedServices(context, verb);
   });
-  // A verb with verbs of its own shows its help if none follows. Other runs need not load the texts.
+  // Load the help texts only if they may be shown, as for a verb with a missing subcommand.
   const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
     helpVerb.helpGroup((await import('./help/help.ts')).otherVerbs);

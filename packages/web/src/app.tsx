@@ -26,7 +26,7 @@ export function App({ live }: { live: LiveCluster }) {
   );
   const { view, name } = address();
   useLayoutEffect(() => {
-    // Tab goes on at the top of a new view, unless somebody is typing in the header.
+    // Move the keyboard focus to the new view, unless another element, like the search, has it.
     if (document.activeElement === document.body) document.querySelector('main')?.focus();
     scrollTo(0, 0);
   }, [view, name]);
@@ -56,7 +56,7 @@ export function App({ live }: { live: LiveCluster }) {
   );
 }
 
-/** @param wrong - the number of causes; undefined: musterd does not list them */
+/** Returns the headline for a number of causes, which is undefined if musterd is too old. */
 function verdictOf(wrong: number | undefined): string {
   if (wrong === undefined) return 'This musterd is too old to say if all is well.';
   if (wrong === 0) return 'All is well.';

@@ -9,7 +9,7 @@ function draw(): void {
   render(<App live={live} />, document.body);
 }
 
-// A link that is pasted into an open tab differs only behind the #, which loads nothing by itself.
+// Reload when a login link is pasted into an open tab, as a new hash alone loads nothing.
 addEventListener('hashchange', () =>
   location.hash.startsWith('#link=') ? location.reload() : draw(),
 );

@@ -2,7 +2,7 @@
 export interface FileProblem {
   /** A code of errno(3), such as `ENOENT`; '' for any other error. */
   readonly code: string;
-  /** A few words for people, without the name of the file. */
+  /** A short description of the error, without the file name. */
   readonly text: string;
 }
 

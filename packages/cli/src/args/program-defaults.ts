@@ -2,25 +2,25 @@ import type { ProgramName } from './program-name.ts';
 
 /** Differences in behaviour between musterctl and fleetctl. Differences in output are elsewhere. */
 export interface ProgramDefaults {
-  /** true: the program neither reports nor waits for units that already are as requested. */
+  /** Whether units that already have the requested state are neither reported nor waited for. */
   readonly skipsUnchanged: boolean;
-  /** true: the program waits for global units, too. */
+  /** Whether the program also waits for global units. */
   readonly waitsForGlobals: boolean;
-  /** true: to stop or destroy a unit that does not exist is not a failure. */
+  /** Whether stopping or destroying a unit that does not exist counts as a success. */
   readonly forgivesMissing: boolean;
   /**
-   * true: if a file differs from the stored one, the program warns and uses the stored one. false:
-   * it stores nothing and fails.
+   * Decides what happens when a local unit file differs from the stored one. If true, the program
+   * warns and uses the stored file. If false, it stores nothing and fails.
    */
   readonly keepsOtherContent: boolean;
   /**
-   * true: the program stores the template of an instance as a unit of its own. false: the instance
-   * gets a copy of the template's content.
+   * If true, the template of an instance is stored as a unit of its own. If false, the instance is
+   * stored with a copy of the template's content.
    */
   readonly submitsTemplates: boolean;
   /**
-   * true: `status` ends after the first unit that is not active. false: it shows all units, and the
-   * worst status counts.
+   * If true, `status` exits at the first unit that is not active. If false, it shows all units and
+   * exits with the worst status.
    */
   readonly stopsAtFirstStatus: boolean;
 }

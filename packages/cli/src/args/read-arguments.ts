@@ -39,7 +39,7 @@ export function readArguments(
   return subcommand(program, second) === null ? topic : [...topic, '--help'];
 }
 
-/** In `run nightly -- $COMMAND`, an empty variable must not start the job. */
+/** Rejects a trailing `--`, so that `run nightly -- $EMPTY` does not start the job. */
 function checkedRest(command: Command | null, rest: readonly string[]): readonly string[] {
   if (rest.length > 1 || command?.name() !== 'run' || command.parent?.parent !== null) return rest;
   throw new UsageError('no command follows "--": add one, or leave out "--" to run the job');
@@ -71,7 +71,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       const verb = findVerb(command, word);
       verbs.push(verb);
       const found = subcommand(command, verb);
-      // commander would take the word for an operand of the default subcommand.
+      // Without this check, commander would pass the word to the default subcommand.
       if (found === null && verb !== 'help' && command !== program)
         throw unknownVerb(command, verb);
       command = verb === 'help' ? command : found;
@@ -123,7 +123,7 @@ function normalizeOption(
   const option = options.get(flag);
   if (option === undefined) return normalizeShortOption(word, options);
   if (equals === -1) {
-    // Otherwise commander would take the next word for the value.
+    // An optional value is made explicit, or commander would consume the next word as the value.
     const preset =
       option.optional && typeof option.presetArg === 'string' ? option.presetArg : null;
     return preset === null
@@ -154,7 +154,7 @@ function normalizeShortOption(
 }
 
 /**
- * Accepts the same words as fleetctl, which are those of Go's strconv.ParseBool.
+ * Parses a boolean option value. Like fleetctl, it accepts the words of Go's strconv.ParseBool.
  * @throws {UsageError}
  */
 export function readSwitch(flag: string, value: string): boolean {
@@ -193,8 +193,8 @@ function namesOf(command: Command): string[] {
 }
 
 /**
- * Verbs that are younger than the first release. Shortened verbs keep the meaning that they had
- * there: `u` is `unload`, although `uncordon` begins like that too.
+ * Verbs added after the first release. Older verbs win an ambiguous abbreviation, so that `u` still
+ * means `unload` although `uncordon` exists now.
  */
 const laterVerbs: ReadonlySet<string> = new Set([
   'token',
@@ -219,7 +219,7 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'files',
 ]);
 
-/** These are younger still, so that `a` stays `apply`. */
+/** The newest verbs, which lose an abbreviation to all others, so that `a` still means `apply`. */
 const latestVerbs: ReadonlySet<string> = new Set([
   'servers',
   'backup',

@@ -1,11 +1,11 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { formatBytes } from '@muster/core';
 
-/** The cluster has a lower limit for a unit, but that does not count comments. */
+/** The size limit for reading a file. The cluster's limit is lower, but excludes comments. */
 export const maxFileBytes = 16 * 1024 * 1024;
 
 /**
- * Reads a file, which may also be a pipe or a device that never ends.
+ * Reads a whole file with a size limit, because the path may be an endless pipe or device.
  * @throws an error of node:fs, or one that says that the file has more than `maxBytes`
  */
 export function readLimited(file: string, maxBytes = maxFileBytes): Buffer {

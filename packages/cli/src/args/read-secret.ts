@@ -4,7 +4,7 @@ import { maxCredentialBytes } from '@muster/core';
 import { InterruptedError, UsageError } from './errors.ts';
 import { fileProblem } from './file-problem.ts';
 
-/** Input that follows Enter within this time was pasted together with the line. */
+/** Input that arrives this soon after Enter is treated as a part of a multi-line paste. */
 const pasteMs = 100;
 
 /**
@@ -23,7 +23,7 @@ export async function readSecret(name: string, file: string): Promise<Buffer> {
       if (size > maxCredentialBytes) break;
     }
   } catch (cause) {
-    // The path is not repeated, because a user may have put the value itself there.
+    // The message omits the path, because the user may have passed the secret by mistake.
     throw new UsageError(
       `cannot read the file with the value of ${name}: ${fileProblem(cause).text.replaceAll(`'${file}'`, 'it')}`,
     );
@@ -33,7 +33,7 @@ export async function readSecret(name: string, file: string): Promise<Buffer> {
 }
 
 function askHidden(name: string): Promise<string> {
-  // This turns the terminal's echo off, and without an output readline shows nothing itself.
+  // `terminal: true` turns the echo off, and readline prints nothing without an output stream.
   const input = createInterface({ input: process.stdin, terminal: true, historySize: 0 });
   process.stderr.write(`Value of ${name} (not shown): `);
   const lines: string[] = [];
@@ -54,7 +54,7 @@ function askHidden(name: string): Promise<string> {
   });
 }
 
-/** Returns the token that an argument gives. `-` stands for a line on standard input. */
+/** Returns the argument as the token, or reads a line from standard input if it is `-`. */
 export async function readToken(argument: string): Promise<string> {
   if (argument !== '-') return argument;
   let text = '';

@@ -23,7 +23,7 @@ export interface SaveOptions {
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** Saves a backup. The file gets its name only when it has been read back from the disk. */
+/** Downloads a backup to a temporary file, verifies that file, and then renames it to `path`. */
 export async function saveBackup(
   context: Context,
   path: string,
@@ -92,7 +92,7 @@ function asUsageError(error: unknown): never {
   throw error instanceof InvalidInputError ? new UsageError(printable(error.message)) : error;
 }
 
-/** An earlier backup may be the only one from before the damage. */
+/** Refuses to overwrite without --force, because an old backup may be the last good one. */
 function assertFree(path: string, force: boolean): void {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined || (found.isFile() && force)) return;
@@ -103,14 +103,17 @@ function assertFree(path: string, force: boolean): void {
   );
 }
 
-/** Removes a file if a signal ends the program. @returns a function that removes it now */
+/**
+ * Removes the file and exits when a termination signal arrives.
+ * @returns a function that removes the file and the signal handlers at once
+ */
 function removeAtEnd(path: string, terminal: Terminal): () => void {
   const cleanUp = (): void => {
     for (const signal of signals) process.off(signal, onSignal);
     try {
       rmSync(path, { force: true });
     } catch {
-      // It cannot have been created in such a directory, and that is the error to report.
+      // If removal fails, so has creating the file, and that error is the one to report.
     }
   };
   const onSignal = (): void => {
@@ -132,7 +135,7 @@ async function writeSynced(path: string, chunks: AsyncIterable<Uint8Array>): Pro
   }
 }
 
-/** Some file systems cannot do this, and a directory may be closed to readers. The file is whole. */
+/** Best-effort fsync: some file systems lack it, and the directory may be unreadable. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r').catch(() => null);
   await directory?.sync().catch(() => undefined);
@@ -169,7 +172,7 @@ function report(
   }
 }
 
-/** Says which units' files a backup lacks. null: it has all that units need. */
+/** Describes which units' files are missing from a backup, or returns null if none are. */
 function lackOf({ manifest }: Pick<CheckedBackup, 'manifest'>): string | null {
   const units = [...new Set(manifest?.missingTrees?.flatMap((tree) => tree.units))];
   if (units.length === 0) return null;

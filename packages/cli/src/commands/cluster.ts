@@ -44,7 +44,7 @@ async function printPolicy(
 
 type Setting = Partial<Pick<PolicyBody, 'placement' | 'rebalance'>>;
 
-/** The values are listed here, because importing the parser of core takes start-up time. */
+/** The valid settings are listed here, because importing core's parser would slow the start. */
 const settings = new Map<string, Setting>([
   ['placement=spread', { placement: 'spread' }],
   ['placement=pack', { placement: 'pack' }],

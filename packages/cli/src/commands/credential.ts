@@ -94,7 +94,7 @@ export function addCredential(program: Command, context: Context): void {
     });
 }
 
-/** `NAME=VALUE` is neither repeated nor sent, because a path ends up in the audit log. */
+/** Validates a name. The error does not echo `NAME=VALUE`, nor may it reach the audit log. */
 function checkedName(name: string): string {
   const problem = name.includes('=')
     ? 'give only the name: the value comes from a file or from standard input'
@@ -107,7 +107,7 @@ async function set(context: Context, options: SetOptions, name: string, file = '
   const { restart, allowEmpty, discardPrevious } = options;
   const client = context.connect();
   const value = await readSecret(name, file);
-  // A program that fails at the other end of a pipe must not wipe a password.
+  // If the program that feeds the pipe fails, its empty output must not erase a password.
   if (value.length === 0 && allowEmpty !== true) {
     throw new UsageError(
       `the value of ${name} is empty, and was not stored: say --allow-empty if you mean it`,
@@ -128,7 +128,7 @@ async function undo(context: Context, options: UndoOptions, name: string): Promi
   terminal.print(`${name} is rolled back already. --force tries the value that has failed again.`);
 }
 
-/** Says what a value that was just stored leads to, and waits for that. */
+/** Reports a stored credential, and waits for the restarts or proxy reloads that it causes. */
 async function followValue(
   { terminal, connect }: Context,
   { restart, block, output, timeout }: SetOptions,

@@ -64,10 +64,7 @@ async function queryFor(
   };
 }
 
-/**
- * Accepts the same arguments as lists: a pattern may omit the type, and a name without one is a
- * service.
- */
+/** Converts a unit argument to globs. As in the list verbs, `.service` may be omitted. */
 function patternsFor(argument: string): string[] {
   return isPattern(argument)
     ? [argument, `${argument}.service`]
@@ -107,7 +104,7 @@ async function show(showOptions: ShowOptions): Promise<void> {
   );
 }
 
-/** @returns the id of the last line; null if the program was interrupted before the first */
+/** Streams events to `onEvent`, and returns the last id, or null if interrupted before any. */
 async function read(
   { client, query, terminal, signal }: ShowOptions,
   onEvent: (event: EventBody) => Promise<void>,

@@ -23,7 +23,7 @@ export function addFiles(program: Command, context: Context): void {
     });
 }
 
-/** Trees that no unit uses come last. */
+/** Sorts trees by the first unit that uses them. Unused trees come last. */
 function byUse(a: Row, b: Row): number {
   const [[first], [second]] = [usersOf(a), usersOf(b)];
   if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;

@@ -40,7 +40,7 @@ export function addNames(program: Command, context: Context): void {
     });
 }
 
-/** Leaves out `1.web.muster` where the copy is listed as `web.muster`. */
+/** Drops instance names such as `1.web.muster` if the copy is also listed as `web.muster`. */
 function oneForEachCopy(names: readonly Row[]): Row[] {
   const copyOf = ({ unit, machine }: Row): string => `${unit} ${machine}`;
   const inGroups = new Set(names.filter(({ isGroup }) => isGroup).map(copyOf));

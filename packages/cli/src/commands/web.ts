@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Context } from '../connection/context.ts';
 import type { WebOptions } from '../web/run-web.ts';
 
-/** The size of `sun_path` on macOS, less its final zero. Node would cut a longer path short. */
+/** The size of `sun_path` on macOS without the final NUL. Node would truncate a longer path. */
 const maxSocketPathBytes = 103;
 
 export function addWeb(program: Command, context: Context): void {

@@ -14,10 +14,7 @@ export interface CursorContext {
   /** The part of the word before a candidate, such as `--machine=`. */
   readonly before: string;
   readonly operands: readonly string[];
-  /**
-   * The global options before the cursor, such as --endpoint, with their values. true: it takes
-   * none.
-   */
+  /** The global options before the cursor with their values, or `true` for a switch. */
   readonly globals: readonly (readonly [option: Option, value: string | true])[];
 }
 
@@ -153,7 +150,7 @@ function verbOf(command: Command, word: string): Command | null {
   try {
     return subcommand(command, findVerb(command, word));
   } catch {
-    // More than one verb begins like this.
+    // The abbreviation is ambiguous.
     return null;
   }
 }

@@ -41,7 +41,7 @@ function candidatesAt(cursor: CursorContext, cluster: Cluster): Candidates | Pro
   }
 }
 
-/** Also offers the operands of a subcommand that may be left out. */
+/** Completes subcommands, and the operands of an implied one, as in `rollout PROJECT`. */
 async function verbsAt(cursor: CursorContext, cluster: Cluster): Promise<Candidates> {
   const command = impliedVerb(cursor.command, '');
   const operands = command === null ? null : await operandsAt(0, { ...cursor, command }, cluster);
@@ -110,7 +110,7 @@ async function collect(
   try {
     list = (await Promise.all(queries.map((source) => source(cluster, cursor)))).flat();
   } catch {
-    // A message would disturb the line that the user types.
+    // Errors are ignored, because a message would garble the line that the user is typing.
   }
   return { list, files: kinds[0] ?? null };
 }

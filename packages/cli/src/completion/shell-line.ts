@@ -8,7 +8,7 @@ export interface ShellLine {
   readonly quote: '' | "'" | '"';
 }
 
-/** bash counts these characters as part of the word that they begin: variables and host names. */
+/** Word-break characters that bash keeps as a part of the next word, as in `$VAR` and `@host`. */
 const prefixes = new Set(['$', '@']);
 
 /**

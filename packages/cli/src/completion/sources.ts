@@ -89,7 +89,7 @@ const valueSources: Readonly<Record<string, Source>> = {
   '--etcd-keyfile': 'file',
 };
 
-/** @returns undefined for free text */
+/** Returns the source of candidates for an option's value, or undefined if it is free text. */
 export function valueSourceOf(verb: string, { long = '' }: Option): Source | undefined {
   return valueSources[`${verb} ${long}`] ?? valueSources[long];
 }
@@ -169,7 +169,7 @@ function units(isWanted: (unit: UnitBody) => boolean): Source {
   return async (cluster) => (await cluster.units()).filter(isWanted).map(unitCandidate);
 }
 
-/** Templates are excluded, because only their instances can be started. */
+/** Checks for an inactive unit. Templates are excluded, because only instances can be started. */
 function isIdle({ name, desiredState }: UnitBody): boolean {
   return desiredState === 'inactive' && !parseUnitName(name).isTemplate;
 }

@@ -19,7 +19,7 @@ export function assertCurrent(
   throw new UnitStatusError(status, `etcd does not answer: this is what was known at ${time}`);
 }
 
-/** For requests that older versions of musterd do not have. @throws always */
+/** Rethrows an error, and turns "no such path" into the advice to upgrade musterd. */
 export function explainOldVersion(error: unknown): never {
   const isOld = error instanceof ApiError && error.code === 'no-such-path';
   if (!isOld) throw error;

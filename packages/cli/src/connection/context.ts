@@ -17,6 +17,6 @@ export interface Context {
 }
 
 export interface ConnectOptions {
-  /** true for shell completion: requests have a short timeout, and ssh asks for no password. */
+  /** Set for shell completion, where requests time out quickly and ssh asks for no password. */
   readonly isBrief: boolean;
 }

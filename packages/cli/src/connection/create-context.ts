@@ -36,7 +36,7 @@ export function createContext(
     showsHostNames = wantsHostNames(given, Object.keys(verb.opts()).filter(isGiven));
   });
   const open = (options: GlobalOptions): ApiClient => {
-    // The names are read after an answer, so that an unreachable cluster is not waited for twice.
+    // Host names are fetched after the first response, so that an outage costs only one timeout.
     const readNames =
       showsHostNames && options.isUnattended !== true ? hostNameReader() : undefined;
     if (options.tunnel === undefined)
@@ -77,7 +77,7 @@ function clientOptions(
 
 function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOptions {
   const options = { ...program.opts<GlobalOptions>() };
-  // --cluster comes before what the environment says.
+  // --cluster overrides an endpoint or tunnel that is set in the environment.
   for (const name of options.cluster === undefined ? [] : (['endpoint', 'tunnel'] as const)) {
     if (program.getOptionValueSource(name) === 'env') delete options[name];
   }

@@ -45,7 +45,7 @@ export function chooseEndpoint(
   { environment, programName, terminal }: Pick<Context, 'environment' | 'programName' | 'terminal'>,
 ): string {
   if (driver !== undefined) refuseDriver(driver);
-  // Through a tunnel it is unknown which sockets exist. musterd creates this one by default.
+  // The remote sockets cannot be probed through a tunnel, so use musterd's default path.
   if (endpoint === undefined && tunnel !== undefined) return defaultEndpoint;
   if (programName === 'musterctl') return endpoint ?? findSocket(environment);
   if (endpoint === undefined) {

@@ -33,7 +33,7 @@ export async function findMachine(client: ApiClient, text: string): Promise<stri
 }
 
 /**
- * Does the same for several machines, and returns each id once.
+ * Resolves several names as `findMachine` does, and returns each id once.
  * @param present - the present machines, if the caller has read them already
  * @throws {OperationError}
  */
@@ -50,8 +50,8 @@ export async function findMachines(
 }
 
 /**
- * Finds machines for a verb that gives absent ones up. A present machine does not come first here,
- * so that a name that it shares with an absent one is refused.
+ * Resolves names for verbs that declare absent machines lost. Present machines get no priority
+ * here, so that a name shared by a present and an absent machine is rejected as ambiguous.
  * @throws {OperationError} if no machine or more than one matches a text
  */
 export async function findAbsent(
@@ -83,7 +83,7 @@ export function matchesMachine(machine: PresentMachine, text: string): boolean {
 async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]> {
   const known = await client.machineNames();
   if (known !== null) return known.machines;
-  // An older musterd names absent machines only in the homes of sticky units.
+  // Fallback for an older musterd, which has absent machines' names only in sticky units' homes.
   const [{ machines, absent }, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const names = new Map<string, string[]>(absent.map(({ id }) => [id, []]));
   for (const { machine, hostname } of homes)
@@ -95,7 +95,7 @@ async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]
   ];
 }
 
-/** @param groups - the first group in which a machine matches a text decides */
+/** Resolves each name to a machine id, using the first of `groups` that has a match. */
 function choose(
   texts: readonly string[],
   groups: readonly (readonly NamedMachine[])[],
@@ -121,7 +121,7 @@ function withNames({ id, hostname, address }: PresentMachine): NamedMachine {
 function isNamed({ id, names }: NamedMachine, text: string): boolean {
   const start = idIn(text);
   if (start.length >= 4 && id.startsWith(start)) return true;
-  // A label on a terminal is `node-2/10.0.0.2`.
+  // Also accept labels as musterctl prints them, such as `node-2/10.0.0.2`.
   return names.includes(text) || text.split('/').every((part) => names.includes(part));
 }
 

@@ -16,8 +16,8 @@ const checkIntervalMs = 2000;
 const retryMs = 1000;
 
 /**
- * The reason why one request for the journal ended. Up to `until`, in ms of performance.now(), its
- * output is complete; null means that the answer never began.
+ * Why one journal request ended. The output is complete up to `until`, a time from
+ * performance.now(), which is null if the response never began.
  */
 type Ended =
   | { readonly type: 'moved'; readonly until: number; readonly to: string }

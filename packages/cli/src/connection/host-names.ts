@@ -4,9 +4,9 @@ import { UsageError } from '../args/errors.ts';
 import { labelMachinesBy } from '../output/machine-label.ts';
 import type { Context } from './context.ts';
 
-/** Names only make the output easier to read, so a command does not wait long for them. */
+/** The timeout for fetching host names. It is short, because they are only cosmetic. */
 const limitMs = 2000;
-/** A command that goes on, such as `list-units --watch`, learns of new machines after this time. */
+/** How long host names are cached. This matters to long commands such as `list-units --watch`. */
 const freshForMs = 30_000;
 
 /**
@@ -26,13 +26,13 @@ export function wantsHostNames(
   return programName === 'musterctl' && terminal.isForPeople === true && !isForPrograms;
 }
 
-/** Returns a function that reads the host names for the labels, unless they are fresh. It never rejects. */
+/** Returns a function that refreshes the cached host names when stale. It never rejects. */
 export function hostNameReader(): (client: ApiClient) => Promise<void> {
   let readAt = Number.NEGATIVE_INFINITY;
   let reading = Promise.resolve();
   const read = async (client: ApiClient): Promise<void> => {
     const known = await client.machineNames(AbortSignal.timeout(limitMs));
-    // An older musterd names only the machines that are present.
+    // An older musterd lacks this endpoint, so fall back to the list of present machines.
     const machines = known?.machines.filter(({ state }) => state !== 'former');
     labelMachinesBy(machineNames(machines ?? (await client.machines())));
   };

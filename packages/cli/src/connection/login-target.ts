@@ -12,8 +12,8 @@ const renewalMs = 3000;
 const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"';
 
 /**
- * Returns the servers of a login. After their first answer, the list of servers is brought up to
- * date, and the certificate is renewed if it is due. The command does not depend on either.
+ * Returns the connection target for a login. After the first response, the stored server list is
+ * updated and the certificate is renewed if it is due. Neither can fail the command.
  * @param endpoint - replaces the servers of the login
  */
 export function loginTarget(login: Login, terminal: Terminal, endpoint?: string): Target {

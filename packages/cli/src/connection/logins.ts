@@ -14,9 +14,9 @@ type Environment = Context['environment'];
 export interface Login {
   readonly directory: string;
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
-  /** The URLs that the cluster has named. */
+  /** The server URLs that the cluster has reported. */
   readonly servers: readonly string[];
-  /** Other URLs that the user has named, such as that of a forwarded port. */
+  /** Additional URLs that the user has given, such as that of a forwarded port. */
   readonly addresses: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export function selectedCluster(environment: Environment): string | null {
       .trim();
     return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
   } catch {
-    // The users of services often have no home directory, or may not read it.
+    // Service accounts often have no home directory, or no permission to read it.
     return null;
   }
 }
@@ -87,7 +87,7 @@ export function readLogin(cluster: string, environment: Environment): Login {
   };
 }
 
-/** Whether a login for this cluster would overwrite keys or certificates of something else. */
+/** Checks whether the directory already holds keys or certificates of another cluster. */
 export function isTaken(directory: string, fingerprint: string): boolean {
   try {
     return fingerprintOf(readLimited(path.join(directory, 'ca.pem')).toString()) !== fingerprint;
@@ -108,7 +108,7 @@ export function writeLogin(
   replaceFile(path.join(directory, 'cert.pem'), cert);
 }
 
-/** @param urls - what the user has named; `servers` is what the cluster has named */
+/** Stores the cluster's `servers`, and separately those of the user's `urls` that differ. */
 export function writeAddresses(
   directory: string,
   { servers, urls }: { readonly servers: readonly string[]; readonly urls: readonly string[] },
@@ -122,7 +122,7 @@ export function writeUrls(file: string, urls: readonly string[]): void {
   replaceFile(file, urls.map((url) => `${url}\n`).join(''));
 }
 
-/** Other commands see the old file or the new one, never a part. @throws {OperationError} */
+/** Writes a file atomically, so that readers never see a part of it. @throws {OperationError} */
 export function replaceFile(file: string, text: string, mode = 0o644): void {
   const temporary = `${file}.${process.pid}-${Date.now()}`;
   try {

@@ -7,7 +7,7 @@ import { exitStatus, OperationError, UnitStatusError, UsageError } from '../args
 import { confirm } from '../output/confirm.ts';
 import type { Context } from './context.ts';
 
-/** Has musterd carry out `init`, `join` or `leave`, and shows what it reports. */
+/** Runs a setup command such as `init` in a `musterd setup` child, and relays its messages. */
 export async function runSetup(
   { terminal }: Context,
   command: Command,
@@ -44,7 +44,7 @@ export async function runSetup(
   }
 }
 
-/** Otherwise `musterctl --tunnel other leave` would take out the wrong machine. */
+/** Requires root and no remote target: `--tunnel other leave` would remove the local machine. */
 function assertLocal(command: Command): void {
   const verb = command.name();
   for (const option of ['endpoint', 'tunnel', 'cluster']) {

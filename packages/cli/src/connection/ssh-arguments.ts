@@ -13,7 +13,7 @@ export interface SshOptions {
   readonly sshTimeout?: number;
   readonly knownHostsFile?: string;
   readonly strictHostKeyChecking?: boolean;
-  /** true: ssh fails instead of asking for a password. */
+  /** If true, ssh fails instead of asking for a password. */
   readonly isUnattended?: boolean;
 }
 
@@ -22,9 +22,9 @@ export interface Destination {
   /** The text from the command line. */
   readonly shown: string;
   readonly host: string;
-  /** null: --ssh-username or ssh itself decides. */
+  /** If null, --ssh-username or ssh's own configuration applies. */
   readonly user: string | null;
-  /** null: ssh itself decides. */
+  /** If null, ssh's own configuration applies. */
   readonly port: number | null;
 }
 

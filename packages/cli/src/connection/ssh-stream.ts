@@ -4,7 +4,7 @@ import type { Readable, Writable } from 'node:stream';
 
 export type SshProcess = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** The number of characters that are kept of standard error, and of bytes before the answer. */
+/** The limit for buffered error output, and for output that precedes the HTTP response. */
 const maxKept = 16 * 1024;
 
 /**
@@ -20,14 +20,14 @@ const stderrLimitMs = 200;
 export class SshStream extends Duplex {
   readonly #child: SshProcess;
   #errorOutput = '';
-  /** The output before the answer; null once the answer has begun. */
+  /** Buffers output, such as a login banner, until the response begins. It is null afterwards. */
   #skipped: Buffer | null;
   #idleMs = 0;
   #idleTimer: NodeJS.Timeout | undefined;
 
   /**
-   * @param skipTo - the first characters of the answer. Anything before them is skipped, because a
-   *   login may print text first. null: everything is part of the answer.
+   * @param skipTo - the first characters of the response. Anything before them is skipped, because
+   *   a login may print text first. If null, nothing is skipped.
    */
   constructor(child: SshProcess, { skipTo }: { readonly skipTo: string | null }) {
     super();
@@ -37,7 +37,7 @@ export class SshStream extends Duplex {
       this.#errorOutput = (this.#errorOutput + text).slice(-maxKept);
     });
     child.stdout.on('data', (piece: Buffer) => this.#receive(piece, skipTo ?? ''));
-    // The `close` event of ssh reports the reason.
+    // Write errors are ignored, because the child's `close` event reports the real reason.
     child.stdin.on('error', () => {});
     child.once('error', (error: NodeJS.ErrnoException) => {
       this.destroy(new Error(error.code === 'ENOENT' ? noProgram : error.message));
@@ -74,7 +74,7 @@ export class SshStream extends Duplex {
     return this;
   }
 
-  /** Node calls this method on sockets. A running ssh process keeps this program alive anyway. */
+  /** A no-op for Node's HTTP client, which expects a socket. ssh keeps the event loop alive. */
   ref(): this {
     return this;
   }
@@ -148,7 +148,7 @@ function firstLine(bytes: Buffer | null): string {
 
 /**
  * Explains why ssh has ended, with the last error message of ssh or of the remote command.
- * @param printed - the first line of output, if there was no answer
+ * @param printed - the first line of output, if there was no response
  */
 function explainEnd(status: number | null, errorOutput: string, printed: string): string {
   const lines = errorOutput.split(/\r?\n/).map((line) => line.trim());

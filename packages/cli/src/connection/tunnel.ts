@@ -55,7 +55,7 @@ export function dialArguments(
   return [...common, '-W', `${host}:${endpoint.port}`, '--', tunnel.host];
 }
 
-/** Contains neither single quotes nor exclamation marks, because shells treat them differently. */
+/** The remote shell script. It avoids `'` and `!`, which shells quote in different ways. */
 const forwardScript =
   'for p in musterctl fleetctl; do command -v $p >/dev/null 2>&1 && exec $p fd-forward "$1"; done; ' +
   'echo "there is neither musterctl nor fleetctl in PATH there" >&2; exit 127';

@@ -11,8 +11,8 @@ import type { DesiredState, UnitFile } from '@muster/core';
 type NamedFile = UnitFile & { readonly name: string };
 
 /**
- * Returns a function for the state of a unit about which muster.yaml says nothing. What a timer,
- * socket or path starts is loaded, a template is stored, and everything else is launched.
+ * Returns a function that gives the desired state of a unit that muster.yaml does not mention:
+ * `loaded` if a timer, socket or path starts it, `inactive` for a template, and else `launched`.
  */
 export function defaultStates(units: readonly NamedFile[]): (unit: NamedFile) => DesiredState {
   const names = new Set(units.map(({ name }) => name));
@@ -29,7 +29,7 @@ export function defaultStates(units: readonly NamedFile[]): (unit: NamedFile) =>
   };
 }
 
-/** A global template can be on the machines, for instances that systemd itself starts. */
+/** Only a global template can be loaded on machines, where systemd starts its instances. */
 export function canLoadTemplate(template: NamedFile): boolean {
   return parseRequirements(template, template.name).requirements.isGlobal;
 }

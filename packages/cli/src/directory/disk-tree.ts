@@ -5,7 +5,7 @@ import { readLimited } from '../args/read-file.ts';
 import { maxEntries } from './file-tree.ts';
 import type { FileTree, TreeEntry } from './file-tree.ts';
 
-/** @param directories - links may lead into these, and into the repositories that they are in */
+/** Reads from the local disk. Links may point into `directories` and their git repositories. */
 export function diskTree(directories: readonly string[]): FileTree {
   const roots = directories.filter((each) => existsSync(each)).map(rootOf);
   return {
@@ -42,13 +42,13 @@ function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
   return entry.isDirectory() ? 'directory' : 'other';
 }
 
-/** Returns the top of the directory's repository, or else the directory. */
+/** Returns the root of the directory's git repository, or the directory itself if it has none. */
 function rootOf(directory: string): string {
   const real = realpathSync.native(directory);
   return repositoryOf(real) ?? real;
 }
 
-/** Returns the top of the repository that a path without links is in. This needs no git. */
+/** Finds the root of the git repository around a resolved path, without running git. */
 export function repositoryOf(real: string): string | null {
   for (let above = real; ; above = path.dirname(above)) {
     if (existsSync(path.join(above, '.git'))) return above;
@@ -56,7 +56,7 @@ export function repositoryOf(real: string): string | null {
   }
 }
 
-/** `.git` counts as outside: it is in no commit, and its configuration may hold a password. */
+/** Checks that a file is below `root`. `.git` is excluded, as its config may hold a password. */
 export function isIn(root: string, file: string): boolean {
   const parts = path.relative(root, file).split(path.sep);
   return parts[0] !== '..' && !parts.includes('.git');

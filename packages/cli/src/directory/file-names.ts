@@ -38,8 +38,8 @@ export function fileNameOf(name: string): string {
 }
 
 /**
- * Returns `web.service` for `web.servcie` and `web.service.txt`. null for names that are far from
- * that of a unit, and for backups such as `web.service~`.
+ * Guesses the name that a misnamed file should have, such as `web.service` for `web.servcie` or
+ * `web.service.txt`. Returns null for unrelated names, and for backups such as `web.service~`.
  */
 export function intendedUnitName(fileName: string): string | null {
   const { stem, type } = parseUnitName(fileName);
@@ -49,7 +49,7 @@ export function intendedUnitName(fileName: string): string | null {
   return near === null ? null : `${stem}.${near}`;
 }
 
-/** The order in which systemd sorts file names, whatever the locale is. */
+/** Compares strings by code unit, as systemd sorts file names, regardless of the locale. */
 export function compareNames(a: string, b: string): number {
   return Number(a > b) - Number(a < b);
 }

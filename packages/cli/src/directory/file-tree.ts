@@ -1,4 +1,4 @@
-/** A directory may have other files besides unit files and the directories of their drop-ins. */
+/** The most entries that a directory may have, including files that are not unit files. */
 export const maxEntries = 500_000;
 
 export interface TreeEntry {
@@ -6,13 +6,13 @@ export interface TreeEntry {
   readonly type: 'file' | 'directory' | 'link' | 'other';
 }
 
-/** The end of a chain of symbolic links. */
+/** Describes what a symbolic link finally resolves to. */
 export interface LinkTarget {
   /** `null-device` is /dev/null. */
   readonly type: 'file' | 'directory' | 'other' | 'null-device' | 'missing';
-  /** The last part of the path that the first link contains. */
+  /** The base name of the first link's target. */
   readonly name: string;
-  /** It is neither in the repository nor in one of the directories that are read. */
+  /** Whether the target is outside both the repository and the directories being read. */
   readonly isOutside: boolean;
 }
 
@@ -21,9 +21,9 @@ export interface LinkTarget {
  * links. A method that fails throws an error whose message says why.
  */
 export interface FileTree {
-  /** May stop after one entry more than `maxEntries`. */
+  /** Lists a directory. The list may be cut off once it is longer than `maxEntries`. */
   list(directory: string): readonly TreeEntry[];
   follow(link: string): LinkTarget;
-  /** Fails for a file with more than `maxBytes`. */
+  /** Reads a file, and throws if it is larger than `maxBytes`. */
   read(file: string, maxBytes: number): Uint8Array;
 }

@@ -18,8 +18,8 @@ import { isPartName } from './quadlet-files.ts';
 export interface LayerFile {
   readonly path: string;
   /**
-   * `masked`: a link to /dev/null. `instance`: a link to the unit's own template. `refused`: it
-   * must not be read, and the reason has been reported.
+   * A `masked` file links to /dev/null, and an `instance` links to its own template. A `refused`
+   * file must not be read, for a reason that has been reported already.
    */
   readonly type: 'file' | 'masked' | 'instance' | 'refused';
 }
@@ -27,9 +27,9 @@ export interface LayerFile {
 /** The files of one directory. */
 export interface Layer {
   readonly path: string;
-  /** By the name of the unit. Volumes and networks are here under the names of their files. */
+  /** The unit files by unit name. Quadlet volumes and networks are keyed by file name. */
   readonly units: ReadonlyMap<string, LayerFile>;
-  /** By the name of the directory without `.d`. */
+  /** The drop-in directories, keyed by their name without `.d`. */
   readonly dropIns: ReadonlyMap<string, DropInDirectory>;
   /** The path of muster.yaml. */
   readonly settings: string | null;
@@ -37,20 +37,20 @@ export interface Layer {
 
 interface DropInDirectory {
   readonly path: string;
-  /** By the name of the file. */
+  /** The drop-ins, keyed by file name. */
   readonly files: ReadonlyMap<string, LayerFile>;
 }
 
 export interface Reading {
   readonly tree: FileTree;
   readonly report: Report;
-  /** Links out of the repository are followed. They are reported in any case. */
+  /** Whether links that leave the repository are followed. They are reported either way. */
   readonly followsAllLinks: boolean;
 }
 
 type Entry = TreeEntry & { readonly path: string };
 
-/** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are passed over. */
+/** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
 export function listLayer(directory: string, reading: Reading): Layer {
   const units = new Map<string, LayerFile>();
   const dropIns = new Map<string, DropInDirectory>();
@@ -79,7 +79,7 @@ export function listLayer(directory: string, reading: Reading): Layer {
       if (hasType(stem) || isPartName(stem) || isUnitType(stem)) {
         const owner = hasType(stem) ? unitNameOf(stem) : stem;
         const files = listDropIns(entry, reading);
-        // A unit can have both web.container.d and web.service.d.
+        // Merge the drop-ins, because a unit can have both web.container.d and web.service.d.
         for (const [file, other] of dropIns.get(owner)?.files ?? []) {
           if (files.has(file))
             reportUnused(
@@ -89,7 +89,7 @@ export function listLayer(directory: string, reading: Reading): Layer {
             );
           files.set(file, other);
         }
-        // git does not know empty directories, so they must not make a difference.
+        // Empty directories are ignored, because git does not track them.
         if (files.size > 0) dropIns.set(owner, { path, files });
       } else dropIns.set(stem, { path, files: new Map() });
     } else checkOtherFile(entry, reading);
@@ -102,19 +102,19 @@ export function listLayer(directory: string, reading: Reading): Layer {
   return { path: directory, units, dropIns, settings };
 }
 
-/** Other programs use some endings of Quadlet files too, as in `meson.build` and `manual.pod`. */
+/** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
 function isOfOtherProgram({ name, type, path }: Entry, { tree }: Reading): boolean {
   if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
-    // Without zero bytes, a section is also found in UTF-16.
+    // NUL bytes are stripped, so that a section header is also recognized in UTF-16.
     const text = Buffer.from(tree.read(path, maxFileBytes))
       .toString()
       .replace(/[\uFEFF\uFFFD]/g, '')
       .replaceAll('\0', '');
     return /^[^\s#;]/m.test(text) && !/^[ \t]*\[[A-Z]/m.test(text);
   } catch (error) {
-    // A file that the system does not let us read may be a unit. A huge one is none.
+    // An I/O error may hide a real unit, whereas a file over the size limit is not one.
     return Reflect.get(Object(error), 'errno') === undefined;
   }
 }
@@ -130,7 +130,7 @@ function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile>
   }
   for (const entry of list(directory.path, reading) ?? []) {
     if (entry.name.endsWith('.conf')) files.set(entry.name, fileOf(entry, reading));
-    // Names such as 10-limits.conf.orig and 10-limits.conf~ are those of backups.
+    // Report a drop-in without `.conf`, unless it is a backup such as 10-limits.conf.orig.
     else if (!/\.conf(?:~|\.(?!txt$))/.test(entry.name) && hasUnitSection(entry, reading)) {
       reportUnused(entry, 'the name of a drop-in has to end in .conf', reading);
     }
@@ -138,7 +138,7 @@ function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile>
   return files;
 }
 
-/** Reports a misnamed file. Passing over it would look as if its unit had been removed. */
+/** Reports a misnamed file. Silently ignoring it would look as if its unit had been removed. */
 function checkOtherFile(entry: Entry, reading: Reading): void {
   const { name, type } = entry;
   const intended = type === 'directory' ? null : intendedUnitName(name);
@@ -148,7 +148,7 @@ function checkOtherFile(entry: Entry, reading: Reading): void {
     const advice = 'name the units in Wants=, Requires= or Upholds=';
     reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
   } else if (intended !== null) {
-    // Short types are close to many other endings, as .path is to .patch.
+    // Short types resemble unrelated extensions (.path, .patch), so check the content too.
     if (!intended.endsWith('.service') && !hasUnitSection(entry, reading)) return;
     const message = `its name does not end in the type of a unit: rename it to ${intended}`;
     reportUnused(entry, message, reading);
@@ -176,13 +176,13 @@ function fileOf(entry: Entry, reading: Reading): LayerFile {
   return { path, type: 'refused' };
 }
 
-/** The target may be missing, because the template can be in another layer. */
+/** Checks for a link to the instance's template, which may be missing or in another layer. */
 function isInstanceLink(name: string, target: LinkTarget): boolean {
   const isFileOrMissing = target.type === 'file' || target.type === 'missing';
   return isFileOrMissing && hasType(name) && target.name === templateOf(name);
 }
 
-/** Returns null after it has reported why a link cannot be followed. */
+/** Resolves an entry that may be a link. If that fails, it reports why and returns null. */
 function resolve(entry: Entry, reading: Reading): LinkTarget | null {
   const { name, type, path } = entry;
   if (type !== 'link') return { type, name, isOutside: false };
@@ -203,7 +203,7 @@ function resolve(entry: Entry, reading: Reading): LinkTarget | null {
   }
 }
 
-/** Leaves out hidden files, and those that Emacs saves automatically. */
+/** Lists a directory in sorted order, without hidden files and Emacs auto-save files. */
 function list(directory: string, { tree, report }: Reading): Entry[] | null {
   try {
     const entries = tree.list(directory);

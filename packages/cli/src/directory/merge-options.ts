@@ -1,7 +1,7 @@
 import type { UnitOption } from '@muster/core';
 import type { Place } from './problems.ts';
 
-/** An option, and where it was written. */
+/** An option with the file and line that it comes from. */
 export interface PlacedOption extends UnitOption {
   readonly path: string;
   readonly line: number;
@@ -41,7 +41,7 @@ export function placeOfLine(
     : { path: option.path, line: option.line };
 }
 
-/** A file can have a finding in each line, and a search for each would take quadratic time. */
+/** Caches the last line index, because a search for each finding would take quadratic time. */
 let indexed: { options: readonly PlacedOption[]; byLine: PlacedOption[] } | undefined;
 
 function optionsByLine(options: readonly PlacedOption[]): readonly PlacedOption[] {
@@ -50,7 +50,7 @@ function optionsByLine(options: readonly PlacedOption[]): readonly PlacedOption[
   let section: string | null = null;
   for (const option of options) {
     let lines = option.value.split('\n').length;
-    // Each header but the first has a blank line before it.
+    // Count the section header, and the blank line before each header but the first.
     if (option.section !== section) lines += section === null ? 1 : 2;
     section = option.section;
     for (; lines > 0; lines -= 1) byLine.push(option);

@@ -20,7 +20,7 @@ export interface Settings {
   readonly units: ReadonlyMap<string, UnitSetting>;
 }
 
-/** It has either a state or instances. */
+/** The entry of one unit in muster.yaml. It sets either a desired state or instances. */
 export interface UnitSetting {
   readonly place: Place;
   readonly desiredState?: DesiredState;
@@ -28,10 +28,10 @@ export interface UnitSetting {
   readonly instances?: readonly string[];
 }
 
-/** An entry such as `web@: 3` has three. */
+/** Limits the size of muster.yaml. An entry such as `web@: 3` counts as three words. */
 const maxWords = 150_000;
 
-/** Parses a muster.yaml. What is wrong is reported and left out. @throws {LimitError} */
+/** Parses a muster.yaml. Invalid entries are reported and skipped. @throws {LimitError} */
 export function parseSettings(path: string, text: string, report: Report): Settings {
   // The library is loaded on demand, because it takes a third of the start-up time.
   const yaml = require('yaml') as typeof Yaml;
@@ -58,7 +58,7 @@ class SettingsParser {
     this.#document = yaml.parseDocument(file.text, {
       // All values stay text, so that the instances 01 and 1.10 keep their names.
       schema: 'failsafe',
-      // The library's check takes quadratic time, and misses that `web` is `web.service`.
+      // The library's duplicate check is quadratic, and misses that `web` equals `web.service`.
       uniqueKeys: false,
       prettyErrors: false,
       lineCounter: this.#lines,

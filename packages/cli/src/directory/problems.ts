@@ -3,7 +3,7 @@ import { OperationError } from '../args/errors.ts';
 /** A position in a file. */
 export interface Place {
   readonly path: string;
-  /** From 1; null for the whole file. */
+  /** The line, counted from 1, or null for the whole file. */
   readonly line: number | null;
 }
 
@@ -23,7 +23,7 @@ export interface DirectoryProblem extends Place {
 
 export type Report = (problem: DirectoryProblem) => void;
 
-/** Its message has a line `path:line: sentence` for each problem. */
+/** Reports problems in unit directories, with one line `path:line: message` for each. */
 export class DirectoryError extends OperationError {
   readonly problems: readonly DirectoryProblem[];
 
@@ -45,7 +45,7 @@ export function problemLine({ path, line, message }: Place & { readonly message:
   );
 }
 
-/** The directories are beyond a limit. Reading ends there, and no other problem is reported. */
+/** The directories exceed a size limit. Reading stops, and no other problem is reported. */
 export class LimitError extends DirectoryError {
   constructor(path: string, message: string) {
     super([{ kind: 'invalid', path, line: null, message }]);

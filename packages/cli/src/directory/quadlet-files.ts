@@ -1,7 +1,7 @@
 import { placeholderOption, quadletTypeOf, quadletUnitName } from '@muster/core';
 import type { UnitOption } from '@muster/core';
 
-/** Tells whether the file is a volume or a network, which is a part of the units that name it. */
+/** Checks for a Quadlet volume or network file, which is embedded in the units that use it. */
 export function isPartName(fileName: string): boolean {
   return quadletTypeOf(fileName) !== null && quadletUnitName(fileName) === null;
 }

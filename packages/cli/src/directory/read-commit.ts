@@ -15,8 +15,8 @@ const gitLimitMs = 5_000;
 const maxSubjectLength = 200;
 
 /**
- * Returns the commit that is checked out in the repository of the first directory. null if there is
- * no git, no repository or no commit.
+ * Returns the commit that is checked out in the repository of the first directory, or null if there
+ * is no git, no repository or no commit.
  */
 export async function readCommit(paths: readonly string[]): Promise<Commit | null> {
   const directories = realPaths(paths);
@@ -40,8 +40,8 @@ export async function readCommit(paths: readonly string[]): Promise<Commit | nul
 }
 
 /**
- * Marks a commit as dirty if the sources of units differ from it. Files that git ignores do not
- * count, because they are built.
+ * Marks a commit as dirty if the `Files=` sources have uncommitted changes. Files that git ignores
+ * do not count, because they are build output.
  */
 export async function withSources(
   commit: Commit,
@@ -54,8 +54,8 @@ export async function withSources(
 }
 
 /**
- * Returns those paths in a source that git does not ignore. Builds put keys into the others.
- * @param source - a relative one is in a commit, and has no ignored files
+ * Filters out the paths that git ignores, because builds may write secrets into such files.
+ * @param source - the path of the source. A relative one is in a commit, where nothing is ignored.
  */
 export async function notIgnoredByGit(
   source: string | undefined,
@@ -65,21 +65,21 @@ export async function notIgnoredByGit(
   const isFolder = existsSync(`${source}/.`);
   const cwd = isFolder ? source : dirname(source);
   if (repositoryOf(cwd) === null) return paths;
-  // The files of an archive are as ignored as the archive.
+  // The members of an archive count as ignored if the archive itself is.
   const nameOf = (path: string): string => (isFolder ? path : basename(source));
   const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--'];
   const ignored = (await git(cwd, [...list, ...paths.map(nameOf)]))?.split('\0');
-  // If git fails, any file may be ignored.
+  // If git fails, all files are treated as ignored.
   return paths.filter((path) => ignored?.includes(nameOf(path)) === false);
 }
 
-/** A file that git ignores counts only if muster reads it. */
+/** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
   return hasType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
 }
 
-/** Returns none if a directory is missing, which the reader of directories reports. */
+/** Resolves the paths. Returns none if one is missing, which `readDirectories` reports. */
 function realPaths(paths: readonly string[]): string[] {
   try {
     return paths.map((path) => realpathSync.native(path));
@@ -91,7 +91,7 @@ function realPaths(paths: readonly string[]): string[] {
 /** Returns the output, or null if git is missing or fails. */
 function git(cwd: string, args: readonly string[]): Promise<string | null> {
   const { execFile } = process.getBuiltinModule('node:child_process');
-  // In a hook, git sets these to paths that are only right for the hook's working directory.
+  // In a git hook, these variables hold paths relative to the hook's directory, so unset them.
   const env = {
     ...process.env,
     GIT_DIR: undefined,

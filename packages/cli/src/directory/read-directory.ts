@@ -38,14 +38,16 @@ export interface UnitDirectory {
 
 export interface DirectoryUnit {
   readonly name: string;
-  /** Merged and normalised. null: an instance that has just the text of its template. */
+  /** The merged, normalised text. Null for an instance whose text equals its template's. */
   readonly text: string | null;
   readonly desiredState: DesiredState;
-  /** A template for which muster.yaml gives a number or a list of instances, even an empty one. */
+  /** Whether this is a template for which muster.yaml lists or counts instances, even zero. */
   readonly isCounted: boolean;
-  /** The unit file. For an instance without one, that of its template. */
+  /** The path of the unit file, or of the template if the instance has no file of its own. */
   readonly path: string;
-  /** In the order of the text, also if that is the template's. `placeOfLine` needs them. */
+  /**
+   * The options in text order with their origins, for `placeOfLine`. Set even if `text` is null.
+   */
   readonly options: readonly PlacedOption[];
 }
 
@@ -104,14 +106,14 @@ function inspect(
 
 type MergedUnit = StackedUnit & Pick<DirectoryUnit, 'options'>;
 
-/** Reads each file once, and leaves out the units for which one of them has a problem. */
+/** Parses and merges the files of each unit. Units with a broken file are left out. */
 function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[] {
   const parsed = readFiles(units, reading);
   const total = new OptionTotal('units');
   const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
   for (const path of new Set(units.map((unit) => unit.path))) {
     if (parsed.get(path)?.length !== 0) continue;
-    // systemd takes an empty file as masked. Here a truncated file would then destroy its unit.
+    // systemd treats an empty file as masked. Reject it, or truncation would destroy the unit.
     const message = 'it has no options: to take a unit away, make its file a link to /dev/null';
     reading.report({ kind: 'invalid', path, line: null, message });
     parsed.delete(path);
@@ -133,10 +135,10 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
   });
 }
 
-/** The values of options keep the whole text of their file in memory, with its comments. */
+/** Limits the total size of all files, because parsed values keep their whole file in memory. */
 const maxTextMebibytes = 128;
 
-/** @returns path → options; null if the file has a problem */
+/** Parses each file once, and maps its path to its options, or to null if it has a problem. */
 function readFiles(
   units: readonly StackedUnit[],
   { tree, report }: Reading,
@@ -164,7 +166,7 @@ function count(total: OptionTotal, path: string, options: readonly UnitOption[])
   if (excess !== null) throw new LimitError(path, excess);
 }
 
-/** Adds to each Quadlet file the files that it names. Volumes and networks are no units. */
+/** Embeds the files that each Quadlet file refers to, and drops volumes and networks as units. */
 function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
   const byName = new Map(files.map((file) => [file.name, file]));
   const find = (name: string): MergedUnit | undefined => {
@@ -178,7 +180,7 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
     .filter(({ name }) => !isPartName(name))
     .map((unit) => {
       if (quadletTypeIn(unit) === null) return unit;
-      // Each unit gets its own copy of the files that it names.
+      // Embedded options count against the limit again, because each unit gets its own copy.
       const embedded = embeddedOptions(unit, find);
       count(total, unit.path, embedded);
       return { ...unit, options: [...unit.options, ...embedded] };

@@ -4,7 +4,7 @@ import { maxFileBytes } from '../args/read-file.ts';
 import type { FileTree } from './file-tree.ts';
 import type { DirectoryProblem, Report } from './problems.ts';
 
-/** Returns null after it has reported why the file has no text. */
+/** Reads a text file. If that fails, it reports the problem and returns null. */
 export function readText(tree: FileTree, path: string, report: Report): string | null {
   try {
     const text = decodeText(tree.read(path, maxFileBytes));

@@ -16,9 +16,9 @@ import { isPartName } from './quadlet-files.ts';
 /** A unit, and the files that make it up. */
 export interface StackedUnit {
   readonly name: string;
-  /** Its own unit file, or that of its template. */
+  /** The path of the unit file, or of the template if the instance has no file of its own. */
   readonly path: string;
-  /** In the order in which they count. Instances without their own share their template's list. */
+  /** The drop-in paths in merge order. Instances without their own share the template's array. */
   readonly dropIns: readonly string[];
   readonly setting: UnitSetting | undefined;
 }
@@ -47,7 +47,7 @@ export function stackLayers(
     const message = `there is no unit file for ${name}${suggestion(name)}`;
     report({ kind: 'invalid', ...place, message });
   }
-  // A layer with fewer instances does not make the drop-ins of the other instances wrong.
+  // Instances from all layers count, so that scaling down does not orphan their drop-ins.
   const known = new Set([...files.keys(), ...namesIn(everySetting)]);
   for (const [name, { path }] of layers.flatMap(({ dropIns }) => [...dropIns])) {
     const message = known.has(name) ? null : whyUnused(name, files, suggestion);
@@ -80,7 +80,7 @@ function namesIn(settings: readonly (readonly [string, UnitSetting])[]): string[
   return settings.flatMap(([name, { instances = [] }]) => [name, ...instances]);
 }
 
-/** A link to a template means the template that counts, which may be that of a later layer. */
+/** Finds a unit's file. A link to a template resolves to the template of the last layer. */
 function fileFor(name: string, files: Files): LayerFile | undefined {
   const own = files.get(name);
   if (own !== undefined && own.type !== 'instance') return own;
@@ -88,8 +88,8 @@ function fileFor(name: string, files: Files): LayerFile | undefined {
 }
 
 /**
- * Of drop-ins with the same name, systemd takes that of the last layer, and within a layer that of
- * the instance. Their order depends on the names alone.
+ * Returns a unit's drop-ins, sorted by file name. As in systemd, a drop-in hides one of the same
+ * name in an earlier layer, and within a layer the instance's drop-in hides the template's.
  */
 function dropInsFor(name: string, layers: readonly Layer[]): string[] {
   const owners = [templateOf(name), name].filter((owner) => owner !== null);
@@ -104,7 +104,7 @@ function dropInsFor(name: string, layers: readonly Layer[]): string[] {
     .map(([, { path }]) => path);
 }
 
-/** Explains a directory `NAME.d` of no unit. null if it is not meant for one, like `conf.d`. */
+/** Explains why a directory `NAME.d` has no effect. Null if it is unrelated, like `conf.d`. */
 function whyUnused(
   name: string,
   files: Files,
@@ -126,7 +126,7 @@ function whyUnused(
     : `there is no instance ${name} for these drop-ins: ask for it in muster.yaml`;
 }
 
-/** Each suggestion costs a look at all files, so only the first few mistakes get one. */
+/** Creates "did you mean" hints. Each scans all files, so only the first 20 mistakes get one. */
 function suggester(files: Files): (name: string) => string {
   let left = 20;
   return (name) => {

@@ -3,13 +3,13 @@ import { some } from '@muster/core';
 import { compareNames, hasType } from './file-names.ts';
 import type { FileTree, TreeEntry } from './file-tree.ts';
 
-/** The search is only for a hint, so it must end soon also in a home directory. */
+/** Limits the search, which only serves a hint and must be quick even in a home directory. */
 const maxDirectories = 1000;
 const shownDirectories = 5;
 
 /**
- * Returns the end of a sentence about directories without units: it names the subdirectories that
- * have some. '' if there are none. Links, hidden directories and those of drop-ins are passed over.
+ * Returns a hint for the "no unit file" error that names subdirectories with unit files, or '' if
+ * there are none. Links, hidden directories and drop-in directories are skipped.
  */
 export function unitsBelow(directories: readonly string[], tree: FileTree): string {
   const found: string[] = [];

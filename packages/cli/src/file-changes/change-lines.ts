@@ -8,7 +8,10 @@ const mostDiffLines = 20;
 const lineWidth = 100;
 const signs = { changed: '~', new: '+', removed: '-' } as const;
 
-/** Shows what changes at one place of a unit. @param isFull - nothing is shortened */
+/**
+ * Formats the file changes at one destination of a unit.
+ * @param isFull - whether to show everything without truncation
+ */
 export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
   const { place, source } = change;
   const head = source === null || source === place ? place : `${place}  (${source})`;

@@ -1,7 +1,7 @@
 import { comparePaths } from '@muster/core/files';
 import type { Digest, Manifest, ManifestEntry, TreeSize } from '@muster/core/files';
 
-/** The trees at one place of a unit. null: the place has none. */
+/** The old and new tree at one destination of a unit. A digest is null if there is no tree. */
 export interface TreePair {
   /** A destination, or a relative host path. `:arch=…` follows if it is for one architecture. */
   readonly place: string;
@@ -10,7 +10,7 @@ export interface TreePair {
 }
 
 export interface FileChange {
-  /** Inside the tree. '' is the tree itself, if that is one file. */
+  /** The path inside the tree. It is empty if the tree is a single file. */
   readonly path: string;
   readonly change: 'changed' | 'new' | 'removed';
   readonly before: ManifestEntry | null;
@@ -20,18 +20,18 @@ export interface FileChange {
 }
 
 export interface Comparison {
-  /** Changed ones first, then new ones, then removed ones. */
+  /** The differing files: changed ones first, then new ones, then removed ones. */
   readonly files: readonly FileChange[];
   readonly unchanged: number;
 }
 
-/** The change that a plan makes at one place, as `-o json` prints it. */
+/** The change that a plan makes to the tree at one destination, as `-o json` prints it. */
 export interface TreeChange extends TreePair {
-  /** null: it is not known, as in an undo. */
+  /** The source as the unit file names it. Null if it is unknown, as in an undo. */
   readonly source: string | null;
-  /** Of the new tree. null: there is none, or it is not known. */
+  /** The size of the new tree. Null if there is no new tree, or its size is unknown. */
   readonly size: TreeSize | null;
-  /** null: there is no new tree, or the list of either tree could not be had. */
+  /** Null if there is no new tree, or if either manifest is unavailable. */
   readonly comparison: Comparison | null;
 }
 
@@ -39,7 +39,7 @@ export function pairKey({ place, before, after }: TreePair): string {
   return `${before} ${after} ${place}`;
 }
 
-/** Compares files, links and empty folders. Other folders go without saying. */
+/** Compares the files, links and empty folders of two trees. Other folders are implied. */
 export function compareTrees(older: Manifest | null, newer: Manifest): Comparison {
   const [olds, news] = [leavesOf(older), leavesOf(newer)];
   const folders = new Set(newer.entries.filter(isFolder).map(({ path }) => path));
@@ -65,7 +65,7 @@ function isFolder({ type }: ManifestEntry): boolean {
 
 function leavesOf(manifest: Manifest | null): Map<string, ManifestEntry> {
   const leaves = new Map<string, ManifestEntry>();
-  // A folder comes before its contents.
+  // A folder precedes its contents, so each entry removes its parent from the leaves.
   for (const entry of manifest?.entries ?? []) {
     leaves.delete(entry.path.slice(0, Math.max(entry.path.lastIndexOf('/'), 0)));
     leaves.set(entry.path, entry);

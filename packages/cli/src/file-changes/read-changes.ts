@@ -15,15 +15,15 @@ import { textDiff } from './text-diff.ts';
 export interface TreeAccess {
   readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
-  /** After it has aborted, the cluster is not asked and no diff is made. */
+  /** Once this aborts, no more requests are made and no more diffs are computed. */
   readonly signal: AbortSignal;
 }
 
 const maxDiffBytes = 64 * 1024;
 
 /**
- * Describes each pair once. It never fails: a plan decides from digests, and has only less to show
- * if a tree cannot be had.
+ * Compares the trees of each distinct pair. It never fails: a plan is decided by digests alone, so
+ * an unavailable tree only means fewer details.
  */
 export async function readTreeChanges(
   pairs: readonly TreePair[],
@@ -47,7 +47,7 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
   if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
   const { files, unchanged } = compareTrees(older, newer);
-  // Without the source, as in an undo, it is not known which files are credentials or ignored by git.
+  // Show no diffs without the local source, as in an undo, because any file could be a secret.
   const local = access.local.get(after);
   if (older === null || local === undefined || local.isCredential === true)
     return { ...known, comparison: { files, unchanged } };
@@ -63,7 +63,7 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const withDiffs = files.map((file) => {
     const [was, is] = [olds.get(file.path), news.get(file.path)];
     if (was === undefined || is === undefined) return file;
-    // A secret that may travel still does not belong in the journal, or in the log of a CI job.
+    // Show no diff of a possible secret, which would end up in the journal or in a CI log.
     const names = file.path === '' ? [pair.place, source ?? ''] : [file.path];
     if (names.some((name) => mayHoldSecret(name, was) || mayHoldSecret(name, is))) return file;
     const diff = textDiff(was, is);
@@ -84,7 +84,7 @@ async function manifestOf(digest: Digest, access: TreeAccess): Promise<Manifest 
   return cluster.treeManifest(digest, signal).catch(() => null);
 }
 
-/** Returns the contents by path; none unless all can be read and are what the manifest says. */
+/** Reads files by path. The result is empty if any is unreadable or fails its checksum. */
 async function contentsOf(
   manifest: Manifest,
   paths: ReadonlySet<string>,

@@ -8,7 +8,7 @@ interface OptionValues {
   readonly after: readonly string[];
 }
 
-/** Returns the places whose tree changes, given the options of a unit that change. */
+/** Extracts the old and new tree of each destination from the changed options of a unit. */
 export function treePairs(options: readonly OptionValues[]): TreePair[] {
   const lines = options.filter(({ section }) => section === filesSection);
   const olds = byPlace(lines.flatMap(({ before }) => before));

@@ -13,13 +13,13 @@ import type { Spool } from './spool.ts';
 interface ArchiveOptions {
   readonly kind: 'archive' | 'download';
   readonly label: string;
-  /** The folder to take, '' for all of the archive. */
+  /** The folder to extract, or '' for the whole archive. */
   readonly folder: string;
   readonly spool: Spool;
   readonly progress: Progress;
 }
 
-/** `offset` is where the content is in the spool. */
+/** An archive entry, with the offset of its content in the spool file. */
 type Member = Listed & { readonly offset: number };
 
 const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
@@ -73,11 +73,11 @@ export async function archiveListing(
   };
 }
 
-/** The files that tar would leave behind after it has unpacked the entries so far. */
+/** Tracks the files that `tar -x` would have created from the entries seen so far. */
 class Members {
   readonly #byPath = new Map<string, Member>([['', { ...entryOf('', 'folder'), offset: 0 }]]);
   readonly #label: string;
-  /** Entries that later ones replace count too, so that no archive is read for ever. */
+  /** Overwritten entries count towards the limits too, so that an endless archive is rejected. */
   #entries = 0;
   #bytes = 0;
   #nameBytes = 0;
@@ -103,7 +103,7 @@ class Members {
     this.#put(member);
   }
 
-  /** Returns a folder and what is in it, by the paths from there. */
+  /** Returns a folder and its contents, keyed by paths relative to that folder. */
   below(folder: string): ReadonlyMap<string, Member> {
     if (folder === '') return this.#byPath;
     if (this.#byPath.get(folder)?.type !== 'folder') {

@@ -18,7 +18,7 @@ import type { ReadTrees } from './mount-points.ts';
 import { SourceReader } from './source-reader.ts';
 import type { SourceOptions } from './source-reader.ts';
 
-/** Where the results of binding go. */
+/** Callbacks that receive the trees, errors and warnings found while sources are read. */
 export interface Findings {
   readonly addTree: (tree: LocalTree) => void;
   readonly refuse: (place: Place, message: string) => void;
@@ -31,19 +31,19 @@ interface PlacedFile {
 
 interface PlacedSource {
   readonly source: FileSource;
-  /** The line that names it. */
+  /** The option in the unit file that names the source. */
   readonly option: PlacedOption;
 }
 
-/** Stands for a tree that was not read, in a text that is checked but never stored. */
+/** A placeholder digest for a tree that was not read. Such a text is checked but never stored. */
 const unknownDigest = '0'.repeat(64);
 
-/** Finds the tree of each source of a unit. */
+/** Resolves the file sources of a unit to trees, whose digests go into `[X-Files]`. */
 export class SourceBinder {
   readonly #reader: SourceReader;
   readonly #findings: Findings;
   readonly #options: SourceOptions;
-  /** The texts that the cluster has, by the names of units. */
+  /** Caches the unit files that the cluster has stored, by unit name. */
   readonly #stored = new Map<string, string | null>();
   readonly #mountPoints = new MountPoints();
 
@@ -62,7 +62,7 @@ export class SourceBinder {
     if (await this.#isLeftToSystemd(unit, file, sources)) return [];
     this.#refuseAmbiguous(file);
     const trees = new Map<number, LocalTree | Digest>();
-    // A URL is known by its mount points too, and these depend on what the other sources are.
+    // Read URLs last, because their cache key includes mount points from the other sources.
     for (const each of sources.toSorted(
       (a, b) => Number(a.source.isUrl) - Number(b.source.isUrl),
     )) {
@@ -111,9 +111,10 @@ export class SourceBinder {
   }
 
   /**
-   * Earlier versions accepted a plain service with a relative path, which systemd then ignored. If
-   * it is stored like that, or its files cannot be brought along, it stays as it was, with a
-   * warning. A unit that has been getting its files does not lose them in this way.
+   * Decides whether a service's relative paths are left unresolved, with a warning. Earlier
+   * versions stored such paths, and systemd ignored them. That continues if the unit is stored that
+   * way or its files cannot be uploaded. A unit that already gets its files never loses them like
+   * this.
    */
   async #isLeftToSystemd(
     unit: string,
@@ -152,7 +153,7 @@ export class SourceBinder {
     return true;
   }
 
-  /** An upgrade of musterctl alone must not restart a unit, or have it refused. */
+  /** Checks if this text is stored already. Upgrading musterctl must not restart or reject it. */
   async #isUnchanged(unit: string, file: PlacedFile): Promise<boolean> {
     const { connect, isUnchanged } = this.#options;
     if (connect === null || isUnchanged !== undefined) return isUnchanged ?? false;
@@ -176,7 +177,7 @@ export class SourceBinder {
     }
   }
 
-  /** The stored text no longer says which file a line came from. */
+  /** Rejects a relative path used from two directories, as the merged text cannot tell which. */
   #refuseAmbiguous(file: PlacedFile): void {
     const { origin } = this.#reader;
     const firsts = new Map<string, PlacedOption>();
@@ -191,7 +192,7 @@ export class SourceBinder {
     }
   }
 
-  /** Returns only a digest if the tree cannot be had without a cluster. */
+  /** Reads the tree of a source. Returns only a digest if reading it would need a cluster. */
   async #treeOf(
     file: PlacedFile,
     placed: PlacedSource,
@@ -214,7 +215,7 @@ export class SourceBinder {
     }
   }
 
-  /** The output of `cat` names its trees. They count only where there is no source to read. */
+  /** Falls back to the tree named in `[X-Files]`, as in `cat` output, if the source is missing. */
   async #writtenTree(digest: Digest, placed: PlacedSource): Promise<LocalTree | Digest> {
     const { source } = placed.source;
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
@@ -229,7 +230,7 @@ export class SourceBinder {
   }
 }
 
-/** systemd would only say 203/EXEC. */
+/** Finds `Exec…=` programs without the executable bit. systemd would only report 203/EXEC. */
 function unrunnablePrograms(
   { options }: PlacedFile,
   { destination }: FileSource,
@@ -246,7 +247,7 @@ function unrunnablePrograms(
   });
 }
 
-/** With a `-` before its path, an environment file may be missing. */
+/** Every source is required, except an `EnvironmentFile=` with a leading `-`. */
 function isRequired({ source, option }: PlacedSource): boolean {
   return source.option !== 'EnvironmentFile' || !option.value.startsWith('-');
 }

@@ -1,11 +1,11 @@
-/** No key and no pointer is larger, even with a chain of certificates beside it. */
+/** Larger files are not scanned. No private key with its chain, or LFS pointer, is that big. */
 export const maxCheckedBytes = 64 * 1024;
 
-/** Libraries bring keys for their tests, which are public anyway. */
+/** Matches library folders, whose test keys are public and so do not count as secrets. */
 const inLibrary = /(?:^|\/)(?:node_modules|site-packages|dist-packages)\//;
 const envName = /(?:^|\/)\.env(?:\.[^/]+)?$/;
 const exampleName = /\.(?:example|sample|template|dist|defaults|schema)$/;
-/** Programs that read keys have the heading too, but no key after it. */
+/** Matches a PEM private key. The data is required, because key parsers contain the header too. */
 const privateKey =
   /^[ \t]*-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----\s+(?:[\w-]+: .*[\r\n]\s*)*[A-Za-z0-9+/]{40}/m;
 const keyMark = Buffer.from('PRIVATE KEY');
@@ -17,7 +17,7 @@ export function isEnvFile(path: string): boolean {
   return envName.test(path) && !exampleName.test(path) && !inLibrary.test(path);
 }
 
-/** Whether a plan must not show the lines of a file. This is stricter than the refusal of secrets. */
+/** Checks if a plan must hide a file's diff. This is stricter than the check before an upload. */
 export function mayHoldSecret(path: string, content: Buffer): boolean {
   const hasKey = content.includes(keyMark) || content.includes(ageMark);
   return hasKey || isEnvFile(path) || /(?:^|[/.])env$/.test(path);
@@ -28,7 +28,7 @@ export function isPrivateKey(path: string, content: Buffer): boolean {
   return privateKey.test(content.toString('latin1'));
 }
 
-/** Finds the keys of age, and those in a JSON string, as of a Google service account. */
+/** Detects age keys, and PEM keys in a JSON string, as in a Google service account file. */
 export function hasEmbeddedKey(path: string, content: Buffer): boolean {
   if (!(content.includes(keyMark) || content.includes(ageMark)) || inLibrary.test(path))
     return false;
@@ -41,7 +41,7 @@ export function hasWindowsShebang(path: string, content: Buffer): boolean {
   return /^#![^\n]*\r\n/.test(content.toString('latin1', 0, 256)) && !inLibrary.test(path);
 }
 
-/** Judges a file that has no mode by its first four bytes: ELF, or `#!`. */
+/** Guesses from an ELF header or `#!` whether a file without mode bits is executable. */
 export function startsLikeProgram([start = new Uint8Array()]: Iterable<Uint8Array>): boolean {
   const text = Buffer.from(start).toString('latin1');
   return text === '\x7fELF' || text.startsWith('#!');

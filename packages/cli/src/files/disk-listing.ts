@@ -10,7 +10,7 @@ import { entryOf, isUtf8, maxRulesBytes, pieceBytes, rulesName } from './listing
 import type { Listed, Listing, Origin } from './listing.ts';
 import { MissingSourceError, SourceError } from './local-tree.ts';
 
-/** @param isConfined - the sources of a file in a git repository have to lie inside it */
+/** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */
 export function diskOrigin(isConfined: boolean): Origin {
   return {
     folderOf: (file) => dirname(realpathSync.native(file)),
@@ -43,9 +43,10 @@ function realPathOf(path: string, source: string): string {
 }
 
 /**
- * All calls are synchronous, because a promise for each file would cost more than reading it.
- * @param top - is no link
- * @param named - the path that led to it
+ * Lists a source on disk. All calls are synchronous, because a promise per file would cost more
+ * than reading it.
+ * @param top - the resolved path of the source
+ * @param named - the path as the unit file gives it, which may be a link
  */
 export function diskListing(top: string, named = top): Listing {
   const isFolder = statSync(top).isDirectory();
@@ -57,7 +58,7 @@ export function diskListing(top: string, named = top): Listing {
       const file = join(isFolder ? top : dirname(named), rulesName);
       const stats = lstatSync(file, { throwIfNoEntry: false });
       if (stats === undefined) return null;
-      // git does not follow a link in this place either.
+      // The ignore file must not be a link, just as git does not follow a linked .gitignore.
       if (!stats.isFile()) throw new Error('it is not a regular file');
       return readLimited(file, maxRulesBytes);
     },
@@ -77,7 +78,7 @@ export function diskListing(top: string, named = top): Listing {
 }
 
 function inspect(path: string, full: string): { entry: Listed; children: readonly Dirent[] } {
-  // No call would find it under this name. The reader of the listing refuses it.
+  // A name that is not UTF-8 cannot be passed back to the OS. `readTree` rejects it later.
   if (!isUtf8(path)) return { entry: entryOf(path, 'file'), children: [] };
   try {
     const stats = lstatSync(full);
@@ -104,9 +105,9 @@ function describe(path: string, full: string, stats: Stats): Listed {
   return entryOf(path, stats.isFIFO() ? 'named pipe' : 'device');
 }
 
-/** Yields at most one byte more than `size`, which shows that the file has grown. */
+/** Reads a file in chunks. It reads up to one byte beyond `size`, to reveal that it has grown. */
 function* piecesOf(file: string, size: number, shared?: Buffer): Generator<Uint8Array> {
-  // A link or a named pipe may have taken the place of the file.
+  // The flags guard against the file having been replaced by a link or a named pipe.
   const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     for (let left = size + 1; left > 0;) {

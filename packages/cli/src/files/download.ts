@@ -26,14 +26,14 @@ export interface Download {
 const curlOptions = [
   ['--proto', '=https', '--proto-redir', '=https', '--location', '--globoff', '--netrc-optional'],
   ['--fail', '--silent', '--show-error'],
-  // These overrule ~/.curlrc, which could add to the content or send it to a file.
+  // These options override ~/.curlrc, which could add to the output or redirect it to a file.
   ['--output', '-', '--write-out', '%{stderr}%{http_code}'],
-  // A server that stalls must not hold up a command for ever.
+  // Time out on a stalled server instead of hanging forever.
   ['--connect-timeout', '30', '--speed-limit', '1', '--speed-time', '60'],
 ].flat();
 const maxAttempts = 3;
 
-/** Runs curl, which knows the user's proxies, CAs and logins. @throws {SourceError} */
+/** Downloads with curl, which honours the user's proxies, CAs and logins. @throws {SourceError} */
 export async function download(
   url: string,
   options: DownloadOptions,
@@ -68,7 +68,7 @@ export async function download(
   }
   const end = await ended;
   signal?.throwIfAborted();
-  // With 22, curl has written nothing. Its own retries would also repeat a part of the content.
+  // Retry on HTTP 5xx (status 22, no output yet). curl's --retry could duplicate partial output.
   if (end === 22 && /^5\d\d$/m.test(errors) && attempt < maxAttempts) {
     await sleep(attempt * 1_000, undefined, { signal });
     return download(url, options, attempt + 1);
@@ -82,7 +82,7 @@ function reasonOf(end: Error | number | null, errors: string): string {
   if (typeof end === 'object' && end !== null) {
     return `curl cannot be run (${end.message}); install it`;
   }
-  // This is curl's status for a protocol that it may not use.
+  // curl exits with 1 for a disallowed protocol, which here means a redirect away from https.
   if (end === 1) return 'it redirects to a URL without https; name another one';
   const reason = /^curl: \(\d+\) (.+?)\.?$/m.exec(errors)?.[1] ?? 'curl was ended';
   return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;

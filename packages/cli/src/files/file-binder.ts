@@ -14,16 +14,16 @@ import type { SourceOptions } from './source-reader.ts';
 type Options = readonly PlacedOption[];
 
 /**
- * Gives the texts of one command their `[X-Files]`. Its methods are called one after the other. The
- * code that reads sources is loaded only for a unit that has some.
+ * Reads the sources that unit files name, and adds their digests as `[X-Files]`. Calls must not
+ * overlap. The code that reads sources is loaded only when a unit has any.
  */
 export class FileBinder {
   readonly #options: SourceOptions;
   readonly #trees = new Map<Digest, LocalTree>();
-  /** By their text, because all instances of a template have the findings of its file. */
+  /** Keyed by message, to deduplicate what all instances of a template report. */
   readonly #problems = new Map<string, DirectoryProblem>();
   readonly #warnings = new Map<string, DirectoryProblem>();
-  /** The instances of a template share one array of options. */
+  /** Caches results by options array, which the instances of a template share. */
   readonly #bound = new Map<Options, Options>();
   #binder: SourceBinder | undefined;
 
@@ -46,7 +46,7 @@ export class FileBinder {
     return { ...unit, options, text: unit.text === null ? null : serializeUnitFile({ options }) };
   }
 
-  /** The lines of the text keep their numbers. One with wrong syntax is left to other checks. */
+  /** Appends `[X-Files]` and preserves line numbers. A text with bad syntax is returned as is. */
   async text(unit: string, path: string, text: string): Promise<string> {
     const before = placedOptions(path, text);
     const after = await this.#bind(unit, before);
@@ -85,12 +85,12 @@ export class FileBinder {
   }
 }
 
-/** Loads the code that sends trees, which a command without any does not need. */
+/** Loads the upload code on demand, because most commands have no trees to send. */
 export function loadSending(): Promise<typeof Sending> {
   return import('./send-trees.ts');
 }
 
-/** Sends the trees that the cluster lacks, if there are any, and then stores the texts. */
+/** Uploads the trees that the cluster lacks, if any, and then calls `store`. */
 export async function storeWithTrees<T>(
   sender: Sending.Sender,
   trees: LocalTrees | undefined,

@@ -9,7 +9,7 @@ export interface Rules {
 
 const inGit = /(?:^|\/)\.git(?:\/|$)/;
 
-/** macOS writes these into folders that were only looked at. */
+/** Checks for metadata files of the macOS Finder, which appear when a folder is merely viewed. */
 export function isOfFinder(path: string): boolean {
   return /(?:^|\/)(?:\.DS_Store|\._[^/]*)$/.test(path);
 }
@@ -25,7 +25,7 @@ export async function parseRules(content: Uint8Array | null): Promise<Rules> {
   const lines = decodeText(content).split(/\r\n|\r|\n/);
   const options = { ignorecase: false, allowRelativePaths: true };
   const all = ignore(options).add(lines);
-  // A line such as `!dist/**` takes a whole folder back in, and says nothing about secrets in it.
+  // Only `!` rules that name files can allow a secret. A broad rule like `!dist/**` cannot.
   const naming = ignore(options).add(lines.filter((line) => /^!.*[^/*\s][*\s]*$/.test(line)));
   return {
     isLeftOut: (path, isFolder) =>
@@ -36,7 +36,7 @@ export async function parseRules(content: Uint8Array | null): Promise<Rules> {
   };
 }
 
-/** Returns the line of a `.musterignore` that names a path. */
+/** Escapes a path so that it matches literally as a line of `.musterignore`. */
 export function ruleFor(path: string): string {
   return path.replace(/[\\*?[\]]|^[#!]| $/g, '\\$&');
 }

@@ -3,23 +3,23 @@ export interface Listed {
   /** Relative to the top of the source, whose own entry has the path ''. */
   readonly path: string;
   readonly type: 'file' | 'folder' | 'link' | Unfit;
-  /** 0 for all but files. */
+  /** The size in bytes, which is 0 for anything but a file. */
   readonly size: number;
   readonly isExecutable: boolean;
-  /** '' for all but links. */
+  /** The target of a link, and empty for anything else. */
   readonly target: string;
-  /** On a disk: a number that changes whenever the file is written. */
+  /** For a file on disk, its change time, which reveals writes while the source is read. */
   readonly stamp?: number;
-  /** With the type `unreadable`: why, in a few words. */
+  /** The reason why an `unreadable` entry cannot be read. */
   readonly problem?: string;
 }
 
-/** Entries that no tree can have. They do no harm if `.musterignore` names them. */
+/** Entry types that a tree cannot contain. They are rejected unless `.musterignore` lists them. */
 type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
 
 /**
- * Yields the content of a file.
- * @param buffer - is used for each piece, which is then valid only until the next one is read
+ * Yields the content of a file in chunks.
+ * @param buffer - is reused for each chunk, which is then valid only until the next one is read
  */
 export type ReadPieces = (
   file: Pick<Listed, 'path' | 'size'>,
@@ -30,19 +30,19 @@ export type ReadPieces = (
 export interface Listing {
   /** A `download` is a file or an archive from a URL. */
   readonly kind: 'disk' | 'commit' | 'archive' | 'download';
-  /** For a source that is one file: its name. null for a folder. */
+  /** The file name if the source is a single file, or null if it is a folder. */
   readonly fileName: string | null;
-  /** Returns the `.musterignore` at the top of a folder, or beside a file. null: there is none. */
+  /** Reads the `.musterignore` at the top of the folder or beside the file. Null if missing. */
   rules(): Uint8Array | null;
-  /** Yields the top and all below it, in any order. */
+  /** Yields the root entry and all entries below it, in any order. */
   list(isLeftOut: (path: string, isFolder: boolean) => boolean): Iterable<Listed>;
-  /** Makes these files readable. */
+  /** Prepares these files for reading, and returns a function that reads one of them. */
   open(files: readonly Listed[]): Promise<ReadPieces>;
 }
 
-/** Where the sources of unit files are: on the disk, or in a commit. */
+/** Locates the sources that unit files name, either on disk or in a git commit. */
 export interface Origin {
-  /** Returns the folder at which the relative paths of a unit file or drop-in begin. */
+  /** Returns the folder against which relative paths in a unit file or drop-in are resolved. */
   folderOf(file: string): string;
   /**
    * Finds a source, and follows the links that lead to it.
@@ -60,7 +60,7 @@ export function entryOf(path: string, type: Listed['type']): Listed {
   return { path, type, size: 0, isExecutable: false, target: '' };
 }
 
-/** Node turns bytes that are not UTF-8 into this character. */
+/** Checks that a name was valid UTF-8. Node replaces invalid bytes with U+FFFD. */
 export function isUtf8(name: string): boolean {
   return !name.includes('\uFFFD');
 }

@@ -4,24 +4,24 @@ import type { ReadContent } from '@muster/files';
 /** The content of a source, as musterctl has read it. */
 export interface LocalTree {
   readonly manifest: Manifest;
-  /** The file may have changed since the manifest was made. */
+  /** Reads a file again for the upload. It may have changed since the manifest was made. */
   readonly read: ReadContent;
   /** The source as the unit file names it. A URL is without its query, which may hold a token. */
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
   readonly path?: string;
-  /** The keys under which the cluster remembers that a URL gave this tree. */
+  /** The cache keys under which the cluster maps a downloaded URL to this tree. */
   readonly downloads?: readonly string[];
-  /** A `LoadCredential=` or an `EnvironmentFile=` names it, so no plan shows its content. */
+  /** Whether `LoadCredential=` or `EnvironmentFile=` uses it. Plans then hide its content. */
   readonly isCredential?: boolean;
 }
 
 export type LocalTrees = ReadonlyMap<Digest, LocalTree>;
 
-/** A source cannot be brought along. */
+/** A source of files cannot be read, or is not allowed in a tree. */
 export class SourceError extends Error {
   override readonly name: string = 'SourceError';
-  /** Each is one sentence with the path and the remedy. */
+  /** One sentence for each problem, with the path and the remedy. */
   readonly reasons: readonly string[];
 
   constructor(...reasons: string[]) {
@@ -30,12 +30,12 @@ export class SourceError extends Error {
   }
 }
 
-/** Nothing has the path of a source. */
+/** The path of a source does not exist. */
 export class MissingSourceError extends SourceError {
   override readonly name = 'MissingSourceError';
 }
 
-/** Returns what the user calls a path of a tree, such as `../dist/bin/web`. */
+/** Joins a source's label and a path in its tree for messages, as in `../dist/bin/web`. */
 export function pathIn(label: string, path: string): string {
   return path === '' ? label : `${label.replace(/\/+$/, '')}/${path}`;
 }

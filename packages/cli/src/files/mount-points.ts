@@ -7,15 +7,15 @@ import { SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import { manifestOf } from './read-tree.ts';
 
-/** The sources of one unit, by the positions of their lines. Of some only a digest is known. */
+/** The trees of one unit by option index. For a tree that was not read, only the digest. */
 export type ReadTrees = ReadonlyMap<number, LocalTree | Digest>;
 
-/** Adds to trees what systemd or podman would otherwise create in the store. */
+/** Adds mount points to trees, which systemd or podman would otherwise create in the store. */
 export class MountPoints {
-  /** Many units may need the same in one large tree. */
+  /** Caches extended manifests, as many units may need the same mount points in a large tree. */
   readonly #manifests = new Map<string, Manifest>();
 
-  /** @throws {SourceError} if something else is in the way */
+  /** @throws {SourceError} if an existing entry conflicts with a mount point */
   add(tree: LocalTree, file: UnitFile, source: FileSource, trees: ReadTrees): LocalTree {
     const added = pointsIn(file, source, (each) => entriesOf(each, trees));
     if (added.length === 0) return tree;
@@ -28,8 +28,8 @@ export class MountPoints {
 }
 
 /**
- * Returns the key under which the cluster remembers the tree of a URL. Other mount points give
- * another tree, so they give another key. Otherwise a digest would depend on other units.
+ * Returns the key under which the cluster caches the tree of a URL. It includes the mount points,
+ * which change the tree. Otherwise a unit's digest would depend on other units.
  * @throws {SourceError}
  */
 export function keyWithMountPoints(file: UnitFile, source: FileSource, trees: ReadTrees): string {
@@ -53,7 +53,7 @@ function entriesOf(source: FileSource, trees: ReadTrees): readonly ManifestEntry
   return typeof tree === 'object' ? tree.manifest.entries : topOf(source);
 }
 
-/** All that is known of a source that has not been read. */
+/** Returns a stand-in root entry, a file or a folder, for a source that has not been read. */
 function topOf({ isUrl, unpack }: FileSource): ManifestEntry[] {
   if (!isUrl || unpack !== null) return [{ type: 'folder', path: '' }];
   return [{ type: 'file', path: '', size: 0, sha256: '', isExecutable: false }];

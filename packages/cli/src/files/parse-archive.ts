@@ -8,25 +8,25 @@ import { SourceError } from './local-tree.ts';
 
 type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** An error that one of these throws ends the reading. */
+/** Callbacks for parsing an archive. If one throws, parsing stops. */
 interface Handlers {
   readonly label: string;
   readonly onEntry: (entry: ReadEntry) => void;
-  /** Gets the content of the last entry. */
+  /** Receives a chunk of the content of the latest entry. */
   readonly onContent: (piece: Uint8Array) => void;
   readonly onProgress: (bytes: number) => void;
 }
 
 const blockBytes = 512;
 const maxMetaBytes = 1024 ** 2;
-/** Headers and padding come on top of the files. */
+/** The size limit of a tree, plus an allowance for tar headers and padding. */
 const maxArchiveBytes = treeLimits.bytes + 1024 ** 3;
 const gzipMagic = '1f8b';
 const otherFormats: Readonly<Record<string, string>> = {
   '504b0304': 'zip',
   fd377a585a00: 'xz',
   '28b52ffd': 'zstd',
-  // The fourth byte is the level of compression.
+  // bzip2's magic is cut short, because its fourth byte varies with the compression level.
   '425a683': 'bzip2',
   [gzipMagic]: 'gzip twice',
 };
@@ -37,8 +37,8 @@ export function unfitArchive(label: string, problem: string): SourceError {
 }
 
 /**
- * Reads all entries of a tar archive. The parser of `tar` passes over what it does not understand,
- * which would lose files silently. All such cases are refused here.
+ * Reads all entries of a tar archive. The `tar` parser skips what it does not understand, which
+ * would silently lose files, so all such cases are rejected here.
  * @throws {SourceError}
  */
 export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<void> {
@@ -67,7 +67,7 @@ export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<
   parser.on('nullBlock', () => (seen.nullBlock = true));
   parser.on('eof', () => (seen.end = true));
   parser.on('entry', (entry: ReadEntry) => {
-    // GNU tar ends at a single empty block, and the parser goes on.
+    // GNU tar stops at a single empty block, while this parser continues, so reject the archive.
     if (seen.nullBlock) throw damaged();
     if (/(?:^|\/)GNUSparseFile\.\d+\//.test(entry.path)) refuse(sparse);
     seen.entry = true;
@@ -84,7 +84,7 @@ export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<
       if (bytes > maxArchiveBytes) {
         throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
       }
-      // The rest is still read, because the checksum of gzip comes last.
+      // Keep reading after the end of the tar data, because the gzip checksum comes last.
       if (!seen.end) parser.write(piece);
       onProgress(bytes);
     }
@@ -96,7 +96,7 @@ export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<
   if (!seen.end) throw damaged();
 }
 
-/** Checks an extended header for what the parser would drop. */
+/** Checks a PAX extended header for data that the parser would silently drop. */
 function metaProblem(text: string): string | null {
   for (const line of text.split('\n')) {
     const [, length, key] = /^(\d+) (path=|linkpath=|GNU\.sparse\.)/.exec(line) ?? [];
@@ -113,7 +113,7 @@ function otherFormat(start: Buffer): string | undefined {
   return Object.entries(otherFormats).find(([magic]) => hex.startsWith(magic))?.[1];
 }
 
-/** The parser would unzip too, but without a limit for its memory. */
+/** Decompresses gzip input. The tar parser could do so too, but without a memory limit. */
 async function* unzipped(pieces: Pieces): AsyncGenerator<Uint8Array> {
   const rest = (async function* () {
     yield* pieces;
@@ -125,17 +125,17 @@ async function* unzipped(pieces: Pieces): AsyncGenerator<Uint8Array> {
     yield* rest;
   })();
   if (Buffer.from(first.value.subarray(0, 2)).toString('hex') !== gzipMagic) return yield* all;
-  // An error destroys the gzip stream, and so reaches its reader.
+  // The callback can ignore errors, because they destroy the stream and reach its reader.
   yield* pipeline(all, createGunzip({ chunkSize: 256 * 1024 }), () => undefined);
 }
 
-/** The parser decodes each piece of a long name on its own, so none may end inside a character. */
+/** Avoids splitting a UTF-8 character between chunks, as the parser decodes each separately. */
 async function* wholeCharacters(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
   for await (const piece of pieces) {
     const data = Buffer.concat([rest, piece]);
     let end = data.length - 1 - ((data.length - 1) % blockBytes);
-    // A name is not this long, so such a run is the content of a file.
+    // Back up to a character boundary, unless the pending data is too long to be a file name.
     if (rest.length <= maxMetaBytes)
       while (end > 0 && ((data[end] ?? 0) & 0xc0) === 0x80) end -= blockBytes;
     if (end > 0) yield data.subarray(0, end);

@@ -4,7 +4,7 @@ import type { Terminal } from '../output/terminal.ts';
 const liveMs = 100;
 const logMs = 10_000;
 
-/** Shows how far long work is: in place on a terminal, and elsewhere as a line now and then. */
+/** Shows the progress of a transfer: in place on a terminal, and otherwise as periodic lines. */
 export class Progress {
   readonly #terminal: Pick<Terminal, 'isLive' | 'progress' | 'printError'>;
   readonly #signal: AbortSignal | undefined;
@@ -19,7 +19,7 @@ export class Progress {
     this.#signal = signal;
   }
 
-  /** Whether it is time for `show` or `pause`. */
+  /** Whether enough time has passed since the last update to call `show` or `pause` again. */
   get isDue(): boolean {
     return Date.now() - this.#shownAt >= liveMs;
   }
@@ -32,7 +32,7 @@ export class Progress {
     this.#terminal.printError(printable(line));
   }
 
-  /** Shows the line, and lets signals and connections be handled amid synchronous work. */
+  /** Shows the line, and yields to the event loop so that signals and I/O are handled. */
   async pause(line: string): Promise<void> {
     this.show(line);
     await new Promise((resolve) => setImmediate(resolve));

@@ -33,7 +33,7 @@ interface Reading extends ReadOptions {
 }
 
 /**
- * Makes the tree of a source. The same files give the same digest from every kind of listing.
+ * Lists, checks and hashes a source. The same files give the same digest from any listing.
  * @throws {SourceError}
  */
 export async function readTree(listing: Listing, options: ReadOptions): Promise<LocalTree> {
@@ -73,7 +73,7 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
   }
 }
 
-/** Returns the limit that so many entries and bytes exceed, as the words after "more than". */
+/** Returns the exceeded tree limit as text, such as `4G`, or null if none is exceeded. */
 export function exceededLimit(entries: number, bytes: number): string | null {
   if (entries > treeLimits.entries) return `${treeLimits.entries} entries`;
   return bytes > treeLimits.bytes ? formatBytes(treeLimits.bytes) : null;
@@ -91,7 +91,7 @@ async function listAll({ listing, rules, label, progress, refusals }: Reading): 
   const listed: Listed[] = [];
   let bytes = 0;
   for (const entry of listing.list(rules.isLeftOut)) {
-    // A root file system has these, and systemd mounts its own /dev over them.
+    // Skip the device nodes of a root file system. systemd mounts its own /dev over them.
     if (entry.type === 'device' && entry.path.startsWith('dev/')) continue;
     listed.push(entry);
     bytes += entry.size;
@@ -150,7 +150,7 @@ async function hashFiles(
   return entries;
 }
 
-/** Returns a small file in the shared buffer. It nearly always comes in one piece. */
+/** Reads a small file into the shared buffer, or into a new one if it takes several reads. */
 function whole(file: Listed, read: ReadPieces): Buffer {
   buffer ??= Buffer.allocUnsafe(pieceBytes);
   let [pieces, length] = [0, 0];

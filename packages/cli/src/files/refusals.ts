@@ -7,7 +7,7 @@ import { pathIn, SourceError } from './local-tree.ts';
 
 const mostShown = 10;
 
-/** Words what is wrong with the entries of one source, each with a remedy that fits its kind. */
+/** Collects the errors about the entries of one source, each with a suggested fix. */
 export class Refusals {
   readonly #listing: Pick<Listing, 'kind' | 'fileName'>;
   readonly #label: string;
@@ -25,14 +25,14 @@ export class Refusals {
     this.#warn = warn;
   }
 
-  /** The `.musterignore` that counts, as the user would find it. */
+  /** The location of the source's `.musterignore`, for use in messages. */
   get rulesFile(): string {
     const { kind, fileName } = this.#listing;
     if (kind === 'archive' || kind === 'download') return `the ${rulesName} inside ${this.#label}`;
     return pathIn(fileName === null ? this.#label : posix.dirname(this.#label), rulesName);
   }
 
-  /** Refuses an entry that no tree can have. */
+  /** Records an error if the entry cannot be a part of a tree. */
   check({ path, type, target, problem = '' }: Listed): void {
     if (!isUtf8(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
     else if (type === 'unreadable') this.unreadable(path, problem);
@@ -42,7 +42,7 @@ export class Refusals {
       if (!isUtf8(target)) this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
       else if (leadsOutside(path, target)) {
         const problem = `is a link to ${target}, outside of the source`;
-        // To leave out a library would break the program.
+        // In node_modules, do not suggest ignoring the link, because the program needs the library.
         if (!/(?:^|\/)node_modules\//.test(path))
           this.#add(path, problem, 'replace it with a copy');
         else
@@ -73,7 +73,7 @@ export class Refusals {
       const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
       this.#reasons.push(`${what}: use a credential, or write ${lines} into ${this.rulesFile}`);
     } else if (!this.#hasWarned) {
-      // The user has pinned this content by its checksum, and cannot write into it.
+      // Only warn for a download, since the user pinned its checksum and cannot edit it.
       this.#hasWarned = true;
       this.#warn(`${what}, and admins and all machines can read it`);
     }

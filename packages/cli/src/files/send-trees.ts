@@ -18,17 +18,17 @@ export type MissingFiles = ReadonlyMap<Digest, Selection>;
 export interface Sender {
   readonly terminal: Terminal;
   readonly client: ApiClient;
-  /** Whether standard output is for people. If it is not, the result goes to standard error. */
+  /** Whether the output format is text. Otherwise the summary goes to standard error. */
   readonly isText: boolean;
   readonly signal?: AbortSignal;
-  /** The answers that the plan got. Asking again would make each manifest travel once more. */
+  /** The missing files found while planning, reused to avoid uploading the manifests again. */
   readonly missing?: MissingFiles | undefined;
 }
 
-/** A removal has to cross each attempt to make it fail, so few are enough. */
+/** An attempt fails only if it races with the removal of a tree, so a few are enough. */
 const maxAttempts = 3;
 
-/** Returns the trees that are not safe in the cluster, or whose URL it does not remember. */
+/** Returns the trees that the cluster needs uploaded, or whose URL it has not cached. */
 export async function unsentTrees(client: ApiClient, trees: LocalTrees): Promise<LocalTree[]> {
   const records = await safeTrees(client);
   return [...trees.values()].filter(({ manifest, downloads = [] }) => {
@@ -37,19 +37,19 @@ export async function unsentTrees(client: ApiClient, trees: LocalTrees): Promise
   });
 }
 
-/** Returns the trees that need not be sent, each with the keys of its URLs. */
+/** Returns the stored trees that need no upload, each with the cache keys of its URLs. */
 export async function safeTrees(client: ApiClient): Promise<Map<Digest, readonly string[]>> {
   const safe = (await client.trees()).trees.filter(({ needsUpload }) => !needsUpload);
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
 
-/** A reader may plan, but may ask nothing about trees. */
+/** Turns a 403 into null, because the `reader` role may plan but may not query trees. */
 export function nullIfForbidden(error: unknown): null {
   if (error instanceof ApiError && error.status === 403) return null;
   throw error;
 }
 
-/** Finds out what would travel, unless a reader asks. Nothing is stored. */
+/** Finds the files that an upload would send, and stores nothing. Finds none for a `reader`. */
 export async function findMissing(
   client: ApiClient,
   trees: LocalTrees,
@@ -64,26 +64,26 @@ export async function findMissing(
   return { bytes: [...sizes.values()].reduce((sum, size) => sum + size, 0), missing };
 }
 
-/** A store keeps files once for each of these. */
+/** Returns the key by which a machine's store deduplicates files. */
 function contentOf({ sha256, isExecutable }: FileEntry): string {
   return `${sha256} ${isExecutable}`;
 }
 
-/** Sends what the cluster lacks, and then stores the texts that name it. */
+/** Uploads the missing trees and calls `store`. Both are retried if a tree is reported missing. */
 export function sendThenStore<T>(
   sender: Sender,
   trees: LocalTrees,
   store: () => Promise<T>,
 ): Promise<T> {
   return whileMissing(async (isAgain) => {
-    // The list of trees may be a moment behind the refusal.
+    // A retry sends all trees, because the cluster's list of trees may be stale.
     if (isAgain) await sendAll({ ...sender, missing: undefined }, [...trees.values()]);
     else await sendAll(sender, await treesToSend(sender, trees));
     return store();
   });
 }
 
-/** A machine takes seconds to notice that its store is gone, so the records alone are not trusted. */
+/** Also checks that each recorded tree is readable, as a lost store is noticed only later. */
 async function treesToSend(sender: Sender, trees: LocalTrees): Promise<LocalTree[]> {
   const unsent = new Set(await unsentTrees(sender.client, trees));
   for (const tree of trees.values()) {
@@ -170,7 +170,7 @@ async function sendTree(
     );
   }, 200);
   try {
-    // Packing begins with the first read, so that a refused request leaves nothing running.
+    // A generator defers packing to the first read, so a rejected request leaves no work running.
     const chunks = (async function* () {
       yield* packFiles(files, read, (count) => (done = count));
     })();

@@ -22,27 +22,27 @@ import { Spool } from './spool.ts';
 
 export interface SourceOptions {
   readonly terminal: Terminal;
-  /** null: no cluster is asked, and nothing is downloaded. */
+  /** Null in offline mode, where no cluster is contacted and nothing is downloaded. */
   readonly connect: (() => ApiClient) | null;
   /** The sources belong to a project, so they have to lie inside its git repository. */
   readonly isProject: boolean;
-  /** The default is the disk. */
+  /** Where to look for sources. The default is the local disk. */
   readonly origin?: Origin;
   readonly signal?: AbortSignal;
   /**
-   * Whether all units count as stored with these very texts, without `[X-Files]`, or none does.
-   * Absent: the cluster is asked for each.
+   * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.
+   * If absent, the cluster is asked for each unit.
    */
   readonly isUnchanged?: boolean;
 }
 
-/** A tree, and what the user should know about it. */
+/** A tree, with the warnings that came up while it was read. */
 interface ReadSource {
   readonly tree: LocalTree;
   readonly warnings: readonly string[];
 }
 
-/** Reads the sources of one command, one after the other, and each of them once. */
+/** Reads the sources of one command sequentially, and caches each result. */
 export class SourceReader {
   readonly origin: Origin;
   readonly #options: SourceOptions;
@@ -58,8 +58,8 @@ export class SourceReader {
   }
 
   /**
-   * Downloads a URL, unless the cluster has what it gives.
-   * @param key - under which the cluster may have the tree that is made of it
+   * Downloads a URL, unless the cluster already has the resulting tree.
+   * @param key - the cache key under which the cluster may have that tree
    * @returns null if there is no cluster
    * @throws {SourceError}
    */
@@ -77,13 +77,10 @@ export class SourceReader {
     return { tree: { ...tree, downloads: [key] }, warnings };
   }
 
-  /**
-   * @param folder - where a relative path begins
-   * @throws {SourceError}
-   */
+  /** @param folder - the base directory for a relative path @throws {SourceError} */
   async readPath(source: FileSource, folder: string): Promise<ReadSource> {
     const { path, listing } = this.origin.find(folder, source.source);
-    // An older musterd is refused before anything large is read.
+    // This throws if musterd is too old for files, before anything large is read.
     await this.storedTrees();
     const key = JSON.stringify([path, source.sha256, source.unpack]);
     return this.#once(key, async (warn) => ({
@@ -92,7 +89,7 @@ export class SourceReader {
     }));
   }
 
-  /** Returns an empty file, which stands for an optional one that is missing. */
+  /** Returns a tree of one empty file, which replaces a missing optional file. */
   emptyFile(label: string): Promise<LocalTree> {
     const listing: Listing = {
       kind: 'commit',
@@ -104,11 +101,11 @@ export class SourceReader {
     return readTree(listing, { label, progress: this.#progress, warn: () => {} });
   }
 
-  /** Returns a tree that a machine has, and else null. That of a kept unit may have no record. */
+  /** Fetches a tree from the cluster, or null. It also finds unrecorded trees of kept units. */
   async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
     const { connect, signal } = this.#options;
     if (connect === null) return null;
-    // An older musterd is refused here, with a sentence that says so.
+    // This throws a clear error if musterd is too old for files.
     await this.storedTrees();
     const client = connect();
     const manifest = await client
@@ -118,7 +115,7 @@ export class SourceReader {
     if (manifest === null) return null;
     const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
       const selection = selectFiles(manifest, (each) => each.path === path);
-      // An error destroys the gzip stream, and so reaches its reader.
+      // The callback can ignore errors, because they destroy the stream and reach its reader.
       return pipeline(client.readTree(digest, selection, signal), createGunzip(), () => undefined);
     };
     return { manifest, label, read };
@@ -144,7 +141,7 @@ export class SourceReader {
     return tree;
   }
 
-  /** Returns none to a reader, who then downloads each URL. @throws {ApiError} `older-version` */
+  /** Lists the cluster's trees. Empty for the `reader` role. @throws {ApiError} `older-version` */
   async storedTrees(): Promise<TreesBody['trees']> {
     const { connect } = this.#options;
     if (connect === null) return [];

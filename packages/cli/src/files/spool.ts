@@ -7,11 +7,11 @@ import { pieceBytes } from './listing.ts';
 import { SourceError } from './local-tree.ts';
 
 /**
- * Keeps downloads and the contents of archives and commits, one after the other, in a temporary
- * file. That file has no name, so it is gone when the program ends, however it ends.
+ * An append-only temporary file for downloads and for the contents of archives and commits. It is
+ * unlinked at once, so it disappears however the program ends.
  */
 export class Spool {
-  /** Where the next bytes go. */
+  /** The number of bytes written, which is also the offset of the next append. */
   size = 0;
   #fd: number | undefined;
 
@@ -29,7 +29,7 @@ export class Spool {
     }
   }
 
-  /** @param shared - as for `ReadPieces` */
+  /** Yields a range in chunks. If `shared` is given, that buffer is reused for each chunk. */
   *read(offset: number, size: number, shared?: Buffer): Generator<Uint8Array> {
     for (let at = 0; at < size && this.#fd !== undefined;) {
       const wanted = Math.min(size - at, shared?.length ?? pieceBytes);
@@ -42,7 +42,7 @@ export class Spool {
   }
 }
 
-/** /tmp is often kept in memory. */
+/** Prefers /var/tmp unless TMPDIR is set, because /tmp is often kept in memory. */
 function folder(): string {
   try {
     accessSync('/var/tmp', constants.W_OK);

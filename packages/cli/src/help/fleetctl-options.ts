@@ -41,10 +41,10 @@ export function addFleetctlOptions(program: Command): void {
   }
 }
 
-/** Scripts pass the output of another command to these verbs, and it may be empty. */
+/** The verbs that fleetctl allows without units, as scripts may pass them an empty list. */
 const fleetVerbs = ['submit', 'load', 'start', 'stop', 'unload', 'restart', 'destroy'];
 
-/** Lets these verbs succeed without arguments. They only print a message. */
+/** Makes the verbs that change units succeed with a message if they get no arguments. */
 export function allowNoUnits(program: Command): void {
   for (const verb of program.commands.filter((each) => fleetVerbs.includes(each.name()))) {
     for (const argument of verb.registeredArguments) argument.required = false;

@@ -11,7 +11,7 @@ export interface VerbHelp {
   readonly group: string;
   /** More text for the help of the verb itself. */
   readonly details?: string;
-  /** Commands without the program's name, each with its effect. */
+  /** Example commands without the program's name, each with a description. */
   readonly examples: readonly (readonly [command: string, does: string])[];
 }
 

@@ -12,9 +12,9 @@ type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
 
 export interface ListOptions {
   readonly output: OutputFormat;
-  /** false: the table has no header. */
+  /** Whether the table has a header. */
   readonly legend: boolean;
-  /** true: ids and hashes are not shortened. */
+  /** Whether ids and hashes are shown in full. */
   readonly full?: boolean;
   /** The columns, separated by commas. If absent, the output format decides. */
   readonly fields?: string;
@@ -77,7 +77,7 @@ export function chooseColumns<T>(
   throw new UsageError(`unknown field "${invalid}" in --fields; known are ${known}`);
 }
 
-/** @param items - printed unchanged as JSON or YAML */
+/** Prints a list in the chosen output format. For JSON and YAML, the items are not changed. */
 export async function printList<T>(
   { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
   columns: Columns<T>,

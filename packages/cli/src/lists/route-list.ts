@@ -29,7 +29,7 @@ export function routeColumns(entries: number, isFull: boolean): Columns<Row> {
   };
 }
 
-/** Returns the lines below the table, which explain what it lacks. */
+/** Returns the notes below the routes table, which explain missing proxies and certificates. */
 export function routeNotes({ routes, proxies, note }: RoutesBody, isFull: boolean): string[] {
   const lines = [
     ...(routes.length === 0 ? [noRoutes] : []),

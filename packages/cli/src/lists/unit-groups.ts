@@ -17,7 +17,7 @@ export interface UnitGroup {
   readonly active: number;
   /** Units that have failed or are unhealthy on at least one machine. */
   readonly failed: number;
-  /** The part of `failed` that is unhealthy. Absent: none is. */
+  /** How many of the `failed` units are unhealthy. Absent if there are none. */
   readonly unhealthy?: number;
   /** Units that are on no present machine. */
   readonly pending: number;

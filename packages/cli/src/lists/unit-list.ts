@@ -16,11 +16,11 @@ export interface UnitListOptions extends ListOptions, FilterOptions {
 
 /** The data that a list needs besides the states. */
 interface OtherBodies extends ListMachines {
-  /** null if the list does not need them. */
+  /** Null if the list does not need the units. */
   readonly units: readonly UnitBody[] | null;
 }
 
-/** A list of unit states with the arguments and options of one command line. */
+/** Defines how `list-units` fetches, filters and identifies its rows for one command line. */
 export interface ListOfStates<T> {
   readonly others: (client: ApiClient) => Promise<OtherBodies>;
   readonly select: (
@@ -50,7 +50,7 @@ export function unitList(
   const defaultColumns = unitColumns(() => '', options);
   const showsMachines = chooseColumns(defaultColumns, options, programName).includes('machine');
   const wantedStates = statesOf(options);
-  // Programs that read the list rely on a machine in each row. They get pending units on request.
+  // Scripts expect a machine in each row, so data formats include pending units only on request.
   const isForPeople = options.output === 'table' || options.output === 'wide';
   const isAskedFor = options.all === true || wantedStates?.has('pending') === true;
   const showsPending = programName !== 'fleetctl' && (isForPeople || isAskedFor);
@@ -68,7 +68,7 @@ export function unitList(
         { args, machines: chosenIds, states: wantedStates },
       );
       const machineOf = machineLabels(machines, options.full === true);
-      // With --watch the header is printed only once, so it has the column from the beginning.
+      // --watch prints the header only once, so it always includes the `failure` column.
       const hasFailures = options.watch === true || items.some((row) => whyNotUp(row) !== null);
       const showsFailures = hasFailures && programName !== 'fleetctl';
       return { columns: unitColumns(machineOf, options, showsFailures), items };

@@ -138,12 +138,12 @@ export function unitColumns(
   };
 }
 
-/** Returns the text of the column `failure`; null: the row needs none. */
+/** Returns the text for the `failure` column, or null if there is nothing to report. */
 export function whyNotUp(row: UnitRow): string | null {
   return row.failure ?? row.pending ?? checkNote(row) ?? (row.kept ? keptNote : null);
 }
 
-/** Like `isServing`, but a check that is only advisory counts too once it fails. */
+/** Like `isServing`, but also false if a health check fails that is only advisory. */
 export function isWell(state: Pick<UnitStateBody, 'activeState' | 'subState' | 'check'>): boolean {
   return isServing(state) && state.check?.status !== 'failing';
 }

@@ -17,7 +17,7 @@ const figures = {
 export type UseOrder = 'unit' | 'machine' | keyof typeof figures;
 export const useOrders = ['unit', 'machine', ...Object.keys(figures)];
 
-/** Figures are sorted with the largest first, and what is not measured last. */
+/** Sorts the rows of `top`. Numeric columns are descending, with unmeasured values last. */
 export function sortUse(copies: readonly CopyUse[], order: UseOrder): CopyUse[] {
   const { compare } = new Intl.Collator('en', { numeric: true });
   const label = ({ machine }: CopyUse): string => machineLabel(machine, null, false);
@@ -53,7 +53,7 @@ export function useColumns(isFull: boolean): Columns<CopyUse> {
   return { cells, normal: names, wide: names, nameOf: ({ unit }) => printable(unit) };
 }
 
-/** Names the machines whose units are missing, but no more than `most` for each kind of reason. */
+/** Warns of machines that reported no usage, with at most `most` lines per error code. */
 export function missingLines({ missing }: UseBody, most = Infinity): string[] {
   return [...groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
     ...same

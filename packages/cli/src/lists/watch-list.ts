@@ -12,15 +12,15 @@ interface ListSnapshot<T> {
   readonly items: readonly T[];
   readonly columns: Columns<T>;
   /**
-   * The time since which etcd has not answered, in ms since the epoch; null if it answers. The
-   * items are from that time.
+   * When etcd stopped responding, in ms since the epoch, or null if it responds. The items are from
+   * that time.
    */
   readonly silentSince: number | null;
 }
 
 export interface WatchPlan<T> {
   readonly options: ListOptions;
-  /** Resolves when there may be a newer revision, or after a timeout. */
+  /** Long-polls the list. Resolves when there may be a newer revision, or after a timeout. */
   readonly read: (newerThan: number, signal: AbortSignal) => Promise<ListSnapshot<T>>;
   /** Identifies an item while its other fields change. */
   readonly keyOf: (item: T) => string;
@@ -49,7 +49,7 @@ export async function watchList<T>(context: Context, plan: WatchPlan<T>): Promis
 
 async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal): Promise<void> {
   let revision: number | null = null;
-  /** The service that the last message reported as silent; null if all answer. */
+  /** The service that was last reported as unresponsive, or null if both respond. */
   let silentService: 'musterd' | 'etcd' | null = null;
   while (!signal.aborted) {
     const pause = sleep(minIntervalMs, undefined, { signal }).catch(() => {});

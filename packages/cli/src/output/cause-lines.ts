@@ -4,7 +4,7 @@ import { printable } from './plain-text.ts';
 
 type Cause = CausesBody['causes'][number];
 
-/** The other lines of `musterctl status` already give the reasons of these causes. */
+/** Causes whose reason is omitted here, because `musterctl status` prints it further up. */
 const explainedAbove = new Set([
   'no-leader',
   'brake-on',
@@ -24,13 +24,13 @@ export function causeLines({ causes, total }: CausesBody): string[] {
 function linesOf(cause: Cause): string[] {
   const { code, title, why, remedy = '' } = cause;
   const labelled = (text: string): string => withMachineLabels(text, machineLabels([], false));
-  // A remedy keeps its full ids, so that its command can be copied.
+  // The remedy keeps full machine ids, so that its command can be copied and run.
   const details = [explainedAbove.has(code) ? '' : labelled(why), hintOf(cause), remedy];
   const lines = details.flatMap((text) => text.split('\n')).filter(Boolean);
   return [`    ${labelled(title)}`, ...lines.map((line) => `      ${line}`)];
 }
 
-/** Names the command that says more, where the page has a link. */
+/** Suggests a command that shows details of a cause, in place of the link on the web page. */
 function hintOf({ code, units, example }: Cause): string {
   if (code === 'unit-pending')
     return `See all reasons: musterctl explain ${forShell(units[0] ?? '')}`;
@@ -38,5 +38,5 @@ function hintOf({ code, units, example }: Cause): string {
   return `Read its log: musterctl journal --machine ${example.machine.slice(0, 8)} ${forShell(example.unit)}`;
 }
 
-/** The backslash is the only character of a unit's name that a shell would change. */
+/** Quotes a unit name if it has a backslash, its only character that is special to a shell. */
 const forShell = (unit: string): string => (unit.includes('\\') ? `'${unit}'` : unit);

@@ -25,7 +25,7 @@ export function drainPlanLines(
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
 }
 
-/** Says what keeps a drain or a reboot from beginning, if anything does. */
+/** Returns a line with the blocker of a drain or reboot, or no line if it can begin. */
 export function obstacleLines(
   what: 'drain' | 'reboot',
   { obstacle = null }: DrainBody,

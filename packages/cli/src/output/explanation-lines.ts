@@ -11,15 +11,12 @@ const maxRows = 20;
 
 export interface LineOptions {
   readonly machineOf: (id: string) => string;
-  /** true: each machine gets a line of its own. */
+  /** Whether each machine gets a line of its own. */
   readonly full: boolean;
   readonly hasColour: boolean;
 }
 
-/**
- * Formats the answer of `musterctl explain`: a sentence, notes, and a table of machines and
- * reasons.
- */
+/** Formats the output of `musterctl explain`: a summary, notes, and a table of machines. */
 export function explanationLines(
   { unit, status, reason, notes, machines }: ExplanationBody,
   { machineOf, full, hasColour }: LineOptions,

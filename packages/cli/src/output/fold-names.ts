@@ -8,7 +8,7 @@ export function foldNames(names: readonly string[]): string[] {
   return foldsOf(names).map(({ text }) => text);
 }
 
-/** Returns folded names as one phrase. Those beyond the first `most` are only counted. */
+/** Joins folded names into one phrase, which ends in "and N more" after the first `most`. */
 export function nameList(names: readonly string[], most = 3): string {
   const folds = foldsOf(names);
   const shown = folds.slice(0, most).map(({ text }) => text);
@@ -23,11 +23,11 @@ export function groupsOf<T>(items: readonly T[], keyOf: (item: T) => string): [T
 
 interface Fold {
   readonly text: string;
-  /** How many names it stands for. */
+  /** The number of unit names that the text expands to. */
   readonly count: number;
 }
 
-/** The most words between one pair of braces. */
+/** The maximum number of instance names in one pair of braces. */
 const mostWords = 6;
 
 function foldsOf(names: readonly string[]): Fold[] {

@@ -15,7 +15,7 @@ export function entryText(
   host: string,
 ): string {
   if (format === 'json') {
-    // JSON.stringify leaves DEL and the controls above it as they are.
+    // JSON.stringify does not escape DEL and the C1 control characters, so do that here.
     const json = JSON.stringify({ ...fields, MUSTER_MACHINE: machine });
     return json.replace(/\p{Cc}/gu, (control) => `\\u00${hex(control)}`);
   }
@@ -30,7 +30,7 @@ export function entryText(
   const program = first('SYSLOG_IDENTIFIER', '_COMM') || 'unknown';
   const pid = first('_PID', 'SYSLOG_PID');
   const head = escaped(`${timeText(at / 1000, format)} ${host} ${program}${pid && `[${pid}]`}: `);
-  // Further lines are indented, so that none of them passes for an entry of another machine.
+  // Continuation lines are indented, so that none can pose as an entry of another machine.
   return head + lines.join(`\n${' '.repeat(Math.min(head.length, 100))}`);
 }
 
@@ -50,7 +50,7 @@ export function missingText(
   );
 }
 
-/** journalctl prints a value with control characters as its bytes, and a repeated field as a list. */
+/** Decodes a journalctl JSON field, which is a string, a byte array, or a list of values. */
 function textOf(value: unknown): string {
   if (!Array.isArray(value)) return typeof value === 'string' ? value : '';
   return value.every((each) => typeof each === 'number')

@@ -9,11 +9,11 @@ const up = (lines: number): string => (lines === 0 ? '' : `\x1b[${lines}A`);
 const wipeLine = '\x1b[2K';
 const wipeBelow = '\x1b[J';
 const wipeAll = '\x1b[2J\x1b[H';
-/** Makes the terminal cut off long lines. A wrapped line would take more rows than are counted. */
+/** Disables line wrapping, which would break the count of rows that a redraw has to erase. */
 const noWrap = '\x1b[?7l';
 const wrap = '\x1b[?7h';
 
-/** Lines that do not fit on the terminal are replaced by their number. */
+/** Opens an area for redrawing. Lines that do not fit are replaced by "... and N more". */
 export function openScreen(out: NodeJS.WriteStream): LiveScreen {
   let shown: readonly string[] = [];
   let height = 0;
@@ -25,7 +25,7 @@ export function openScreen(out: NodeJS.WriteStream): LiveScreen {
     height = fitting.length;
   };
   const onResize = (): void => {
-    // The terminal has wrapped the old lines in a new way, so their position is unknown.
+    // Clear everything, because the resize has reflowed the old lines to unknown positions.
     out.write(wipeAll);
     height = 0;
     draw(shown);
@@ -34,7 +34,7 @@ export function openScreen(out: NodeJS.WriteStream): LiveScreen {
   return { draw, close: () => void out.off('resize', onResize) };
 }
 
-/** @param rows - the height of the terminal; its last row is for the cursor; 0 if it is unknown */
+/** Truncates lines to a terminal of `rows` rows (0 if unknown), leaving one for the cursor. */
 export function fit(lines: readonly string[], rows: number): readonly string[] {
   const available = Math.max(2, (rows > 0 ? rows : 24) - 1);
   if (lines.length <= available) return lines;

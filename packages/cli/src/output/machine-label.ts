@@ -1,6 +1,6 @@
 let hostNames: ReadonlyMap<string, string> = new Map();
 
-/** Makes all labels of this process show these host names instead of short ids. */
+/** Sets the host names that `machineLabel` shows instead of short ids, for the whole process. */
 export function labelMachinesBy(names: ReadonlyMap<string, string>): void {
   hostNames = names;
 }
@@ -25,7 +25,7 @@ export function withMachineLabels(text: string, machineOf: (id: string) => strin
   return text.replace(/\b[0-9a-f]{32}\b/g, machineOf);
 }
 
-/** Formats a machine for a line that has its host name already. */
+/** Abbreviates a machine id to 8 digits. Unlike `machineLabel`, it never shows a host name. */
 export function shortId(id: string): string {
   return `${id.slice(0, 8)}...`;
 }

@@ -21,7 +21,7 @@ export async function printData(
   terminal.print(text);
 }
 
-/** Returns a function that prints one report after the other: a line of JSON, or an item of YAML. */
+/** Returns a function that prints each report as one line of JSON or as one YAML list item. */
 export async function reportPrinter(
   terminal: Terminal,
   format: 'json' | 'yaml',

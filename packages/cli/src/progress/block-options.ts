@@ -5,7 +5,7 @@ import { parseCount } from '../args/number-values.ts';
 import type { WaitOptions } from './follow.ts';
 
 export interface BlockOptions extends ReportOptions, WaitOptions {
-  /** 0: no limit. */
+  /** The time limit for waiting, in units of 2 seconds. 0 means no limit. */
   readonly blockAttempts: number;
 }
 

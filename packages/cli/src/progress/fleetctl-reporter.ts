@@ -11,7 +11,7 @@ export function fleetctlReporter(terminal: Terminal, replaces: boolean): UnitRep
     ...textReporter(terminal, replaces),
     stored: ({ name, result, isNewContent }, { isOnly }) => {
       if (result === 'conflict') return;
-      // fleetctl stores a new unit as inactive first, whatever state was requested.
+      // Print "inactive" as fleetctl does, which stores a new unit in that state first.
       if (result === 'created' || (isOnly && isNewContent)) terminal.print(`Unit ${name} inactive`);
       else if (replaces && !isNewContent) {
         terminal.print(`Found same Unit(${name}) in Registry, nothing to do`);

@@ -6,7 +6,7 @@ import { untilInterrupted } from './until-interrupted.ts';
 
 /** The options of a verb that waits for the cluster. */
 export interface WaitOptions {
-  /** false: the program does not wait. */
+  /** Whether to wait for the result. --no-block sets it to false. */
   readonly block: boolean;
   /** The global option --timeout, in seconds. */
   readonly timeout?: number;
@@ -19,19 +19,19 @@ interface Answer {
 
 /** An operation that the cluster carries out by itself, such as a drain or a rollout. */
 export interface Operation<A extends Answer> {
-  /** The revision of etcd at which it began. Older answers are ignored. */
+  /** The etcd revision at which the operation began. Older responses are ignored. */
   readonly revision: number;
-  /** @param known - the revision to give to a long poll; 0 after an outage, to get an answer at once */
+  /** Polls the status. `known` is the revision to wait past, or 0 for an immediate response. */
   readonly ask: (known: number, signal: AbortSignal) => Promise<A>;
-  /** Shows the progress in an answer, and returns whether the waiting is over. */
+  /** Shows the progress in a response, and returns whether the wait is over. */
   readonly isOver: (answer: A) => boolean;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
-  /** For how long requests may fail in a row. Default: a minute. */
+  /** How long requests may keep failing before the error is thrown. The default is a minute. */
   readonly patienceMs?: number;
-  /** If the user's limit ends while requests fail, their error is thrown. */
+  /** If --timeout expires during an outage, throw the request's error instead of timing out. */
   readonly throwsAtLimit?: true;
-  /** Returns the pause after an answer that took this long. Default: `politePauseMs`. */
+  /** Returns the pause after a request that took `tookMs`. The default is `politePauseMs`. */
   readonly pauseMs?: (tookMs: number) => number;
   readonly onOutage: (outage: Outage) => void;
 }
@@ -39,11 +39,11 @@ export interface Operation<A extends Answer> {
 interface Outage {
   readonly of: 'musterd' | 'etcd';
   readonly message: string;
-  /** false: the request before this one has met the outage too. */
+  /** False if the previous request already ran into this outage. */
   readonly isNew: boolean;
 }
 
-/** `last` is the last answer that `isOver` got. */
+/** How the wait ended. `last` is the last response that was passed to `isOver`. */
 type End<A> =
   | { readonly result: 'over'; readonly last: A }
   | { readonly result: 'timed-out' | 'interrupted'; readonly last: A | null };
@@ -52,13 +52,13 @@ type End<A> =
 export const messageIntervalMs = 10_000;
 const retryMs = 500;
 
-/** In a large cluster an answer takes long, and musterd has other work. */
+/** Scales the pause between polls with the response time, to limit the load on a busy musterd. */
 export const politePauseMs = (tookMs: number, leastMs = 300): number =>
   Math.min(5000, Math.max(leastMs, 4 * tookMs));
 
 /**
- * Asks musterd about an operation until it is over, or the user does not want to wait any longer.
- * @throws the error of the last request, when the patience with an outage is used up
+ * Polls musterd until an operation is over, --timeout expires, or the user presses Ctrl-C.
+ * @throws the error of the last request, if an outage lasts longer than `patienceMs`
  */
 export async function follow<A extends Answer>(operation: Operation<A>): Promise<End<A>> {
   const { timeout } = operation;
@@ -94,7 +94,7 @@ async function askUntilOver<A extends Answer>(
     try {
       const answer = await ask(isOutage ? 0 : known, signal);
       known = answer.revision;
-      // As long as musterd answers from its cache, the silence of etcd uses up no patience.
+      // Any response resets the outage timer, even a cached one while etcd is down.
       failing = null;
       if (answer.silentSince !== undefined)
         outage = { of: 'etcd', message: 'etcd does not answer' };
@@ -120,18 +120,18 @@ async function askUntilOver<A extends Answer>(
 
 interface Messages<A> {
   readonly terminal: Terminal;
-  /** Returns the message for the end of the user's time limit. */
+  /** Returns the error message for when --timeout expires. */
   readonly timedOut: (last: A | null) => string;
-  /** Completes "interrupted; ". */
+  /** Says what continues after Ctrl-C. It is printed after "interrupted; ". */
   readonly goesOn: string;
-  /** Default: one warning for each outage. */
+  /** Reports an outage. The default prints one warning per outage. */
   readonly onOutage?: (outage: Outage) => void;
 }
 
 /**
- * Like `follow`, for a verb that fails unless it has seen the end of the operation.
- * @returns the last answer
- * @throws {OperationError} after the time limit
+ * Like `follow`, but throws unless the operation has ended.
+ * @returns the last response
+ * @throws {OperationError} after the timeout
  * @throws {InterruptedError}
  */
 export async function followToEnd<A extends Answer>(

@@ -9,7 +9,7 @@ import type { UnitReporter } from './unit-reporter.ts';
 
 export interface ReportOptions {
   readonly output: 'text' | 'json' | 'yaml' | 'name';
-  /** Only for verbs that accept unit files. */
+  /** The option --replace, which only verbs that accept unit files have. */
   readonly replace?: boolean;
 }
 

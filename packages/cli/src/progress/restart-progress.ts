@@ -4,20 +4,20 @@ import { machineLabel } from '../output/machine-label.ts';
 type Copy = RestartsBody['copies'][number];
 
 interface Step {
-  /** One for each copy that is done since the previous step. */
+  /** One output line for each copy that has finished since the previous step. */
   readonly lines: readonly string[];
-  /** null: nothing is left. */
+  /** Describes the copy being waited for, or null if none is left. */
   readonly waitsFor: string | null;
   /** Set when the restarts have ended without success. */
   readonly failure: string | null;
 }
 
-/** Decides what to say about restarts. A copy counts when it has stayed up for `MinReadySec=`. */
+/** Tracks the restarts for a new credential. A copy is done once up for `MinReadySec=`. */
 export class RestartProgress {
   readonly #upSince = new Map<string, number>();
   readonly #done = new Set<string>();
 
-  /** @param now - in ms, on any steady clock */
+  /** Advances with the latest states of the copies. `now` is monotonic time in ms. */
   next(all: readonly Copy[], now: number): Step {
     const copies = all.map((copy, i) => {
       const { unit, machine } = copy;

@@ -1,7 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import { printable, shorten } from '../output/plain-text.ts';
 
-/** One run of a unit, which need not be on that machine any more. */
+/** Identifies one systemd invocation of a unit, which may have left that machine since. */
 export interface Run {
   readonly unit: string;
   readonly machine: string;
@@ -13,7 +13,7 @@ type Entry = (name: string) => string | null;
 
 const idFields = ['_SYSTEMD_INVOCATION_ID', 'INVOCATION_ID', 'USER_INVOCATION_ID'];
 const shownLines = 10;
-/** systemd's lines about the start and the stop are left out afterwards. */
+/** More lines are fetched than shown, because systemd's own messages are filtered out. */
 const fetchedLines = 30;
 const patienceMs = 5000;
 const maxWidth = 500;
@@ -35,13 +35,13 @@ export async function fetchRunLines(
     return Buffer.concat(pieces).toString().split('\n').filter(Boolean).map(parseEntry);
   };
   try {
-    // An older musterd answers with the entries of all runs.
+    // Filter again here, because an older musterd ignores the `invocation` parameter.
     const entries = (await read({ invocation: invocationId })).filter((entry) =>
       idFields.some((name) => entry(name) === invocationId),
     );
     const lines = entries.flatMap(linesOf);
     if (lines.length > 0 || entries.length === 0) return lines.slice(-shownLines);
-    // journald cannot name the run of a process that had ended before it read its output.
+    // Fall back to a time range: journald cannot tag the output of a process that exited quickly.
     return (await read(spanAround(entries)))
       .filter((entry) => idFields.every((name) => entry(name) === null))
       .flatMap(linesOf)
@@ -56,7 +56,7 @@ interface Span {
   readonly until: string;
 }
 
-/** journald reads a process's output and systemd's messages in any order, so a second is added. */
+/** Returns the entries' time range, padded by a second as journald may reorder messages. */
 function spanAround(entries: readonly Entry[]): Span {
   const seconds = entries.map((entry) => Number(entry('__REALTIME_TIMESTAMP')) / 1e6);
   return {
@@ -65,7 +65,7 @@ function spanAround(entries: readonly Entry[]): Span {
   };
 }
 
-/** Returns the lines as they are printed below a failure. */
+/** Indents, truncates and sanitizes journal lines for printing below a failure. */
 export function indented(lines: readonly string[]): string[] {
   return lines.map((line) => `  ${printable(shorten(line.replaceAll('\t', '  '), maxWidth))}`);
 }

@@ -3,7 +3,7 @@ import { machineLabel } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { ChangeVerb, UnitReporter } from './unit-reporter.ts';
 
-/** The verbs that print a summary at the end. */
+/** The past tense for each verb that prints a "Successfully …" summary. */
 const doneWords: Readonly<Partial<Record<ChangeVerb, string>>> = {
   stop: 'stopped',
   unload: 'unloaded',

@@ -10,7 +10,7 @@ export interface UnitReporter {
   triggered(unit: { readonly name: string; readonly isGlobal: boolean }, verb: ChangeVerb): void;
   done(line: Extract<WaitLine, { type: 'done' }>, until: WaitTarget): void;
   failed(line: Extract<WaitLine, { type: 'failed' }>, until: WaitTarget): void;
-  /** The time is over, and these units have not reached the state. */
+  /** The timeout has expired, and these units have not reached the state. */
   timedOut(
     pending: readonly { readonly unit: string; readonly why: string }[],
     until: WaitTarget,

@@ -5,10 +5,10 @@ import { withMachineLabels } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { followToEnd, messageIntervalMs, politePauseMs } from './follow.ts';
 
-/** Most drains end within this time, of which the usual pause would be a noticeable part. */
+/** Poll faster for this long, because most drains finish quickly and a pause would be noticed. */
 const shortDrainMs = 10_000;
 const shortPauseMs = 50;
-/** Each poll makes musterd find a place for all units that have yet to go. With so many, the end is not near. */
+/** With this many units left, poll slowly: each poll makes musterd plan a place for all of them. */
 const manyUnits = 50;
 const longPauseMs = 1500;
 
@@ -16,11 +16,11 @@ interface Waiting {
   readonly machine: string;
   /** The revision of etcd at which the drain began. */
   readonly revision: number;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
   readonly nameOf: (id: string) => string;
   readonly terminal: Terminal;
-  /** Nothing is printed. */
+  /** Whether progress output is suppressed. */
   readonly isQuiet: boolean;
 }
 

@@ -4,10 +4,10 @@ import type { Terminal } from '../output/terminal.ts';
 import { followToEnd } from './follow.ts';
 
 interface Waiting {
-  /** Older answers are ignored. */
+  /** Responses older than this etcd revision are ignored. */
   readonly revision: number;
   readonly terminal: Terminal;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
 }
 

@@ -8,7 +8,7 @@ import type { Waiting } from './wait-for-restarts.ts';
 type Loading = NonNullable<RestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
 
-/** In seconds. A proxy collects changes for 5 s, and puts a reload off for up to 60 s. */
+/** The default timeout in seconds. A proxy batches changes for 5 s, and may defer 60 s more. */
 const defaultTimeout = 75;
 
 /**

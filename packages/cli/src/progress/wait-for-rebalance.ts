@@ -11,7 +11,7 @@ interface Waiting {
   /** The revision of etcd at which the rebalance began. */
   readonly revision: number;
   readonly terminal: Terminal;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
   readonly machineOf: (id: string) => string;
   readonly printLine: (line: string) => void;
@@ -54,7 +54,7 @@ export async function waitForRebalance(client: ApiClient, waiting: Waiting): Pro
   throw new OperationError(`${what}: ${seen.end.reason}`);
 }
 
-/** The record of a rebalance may have gone during an outage. Then only the events tell its end. */
+/** Looks up how a rebalance ended in the events, in case its record vanished during an outage. */
 async function endInEvents(client: ApiClient, after: number, signal: AbortSignal): Promise<End> {
   const types = ['rebalance-stopped', 'rebalance-failed', 'rebalance-over'];
   for await (const line of client.events({ after: String(after), types, follow: false }, signal)) {

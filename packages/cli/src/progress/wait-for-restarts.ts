@@ -11,7 +11,7 @@ export interface Waiting {
   readonly ask: () => Promise<RestartsBody>;
   readonly print: (line: string) => void;
   readonly terminal: Terminal;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
 }
 

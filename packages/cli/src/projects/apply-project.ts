@@ -28,7 +28,7 @@ interface Apply extends Context, ProjectChange, Planned {
   readonly options: ApplyOptions;
 }
 
-/** The input for following a rollout. A retry has a plan without changes. */
+/** The input for waiting for a rollout. `rollout retry` passes a plan without changes. */
 type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
   readonly request: Pick<Apply['request'], 'destroy'>;
   readonly plan: Pick<LocatedPlan, 'changes'>;
@@ -51,7 +51,7 @@ export async function applyProject(
   await assertAccepted(apply);
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
-    // Trees that the cluster has lost are sent again. That changes no unit, so nobody is asked.
+    // Re-upload trees that the cluster has lost. No unit changes, so no confirmation is needed.
     await storeWithTrees(sender, change.trees, async () => {});
     return followUnfinished(apply);
   }
@@ -81,7 +81,7 @@ async function assertAccepted(apply: Apply): Promise<void> {
 async function ask(apply: Apply): Promise<void> {
   const { terminal, options, request, plan, project } = apply;
   if (options.yes === true || options.plan !== undefined) return;
-  // An undo is what people run in an emergency, also through ssh or from a script.
+  // Without a terminal, an undo that destroys nothing needs no --yes, as it is for emergencies.
   if (!terminal.canPrompt && request.undo !== undefined && destroyedBy(plan) === 0) return;
   if (terminal.canPrompt && options.output !== 'text') printPlan(terminal, apply, options);
   const units = counted(destroyedBy(plan), 'unit');
@@ -119,7 +119,7 @@ async function refused(apply: Apply, error: unknown): Promise<never> {
   return explainRefusal(apply.terminal, apply.locator, error);
 }
 
-/** An apply that is repeated must not succeed while the rollout of the first one has not. */
+/** Waits for an earlier rollout, so that a repeated apply does not report success too early. */
 async function followUnfinished(apply: Apply): Promise<void> {
   const { plan, options, client, project, request } = apply;
   if (!options.block || plan.base === 0) return printResult(apply, 'unchanged');
@@ -164,7 +164,10 @@ export async function followRollout(
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
 }
 
-/** Returns whether the project has routes. @throws {OperationError} if requests would fail */
+/**
+ * Waits until the routes are served, and returns whether there are any.
+ * @throws {OperationError}
+ */
 async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
   const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };
   return waitForRoutes(wait).catch(async (error: unknown) => {
@@ -187,12 +190,12 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
   if (result === 'superseded') {
     return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
   }
-  // An undo leaves new units alone, and they may hold the place of those that come back.
+  // Suggest --prune, because new units survive an undo and could block the restored ones.
   const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
   return stuckText(rollout, programName, needsPrune);
 }
 
-/** Prints the one document of -o json or yaml. */
+/** Prints the final result for -o json or yaml. It prints nothing for text output. */
 async function printResult(
   { terminal, options: { output }, plan }: Following,
   result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',

@@ -3,7 +3,7 @@ import { nameList } from '../output/fold-names.ts';
 
 const limitMs = 5_000;
 
-/** Returns a warning if some of these units were stopped with open requests since a revision of etcd. */
+/** Returns a warning if stopping any of these units cut off requests since an etcd revision. */
 export async function cutRequestsWarning(
   client: Pick<ApiClient, 'events'>,
   units: ReadonlySet<string>,
@@ -15,7 +15,7 @@ export async function cutRequestsWarning(
     for await (const line of client.events(query, AbortSignal.timeout(limitMs)))
       if (line.type === 'event' && units.has(line.event.unit ?? '')) cut.add(line.event.unit ?? '');
   } catch {
-    // The rollout is done in any case. An older musterd does not know the type of event.
+    // The warning is optional, and an older musterd does not know this event type.
   }
   if (cut.size === 0) return null;
   return `warning: ${nameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;

@@ -16,7 +16,7 @@ import type { ProjectChange } from './plan-project.ts';
 import { requestFlags } from './project-options.ts';
 import type { PlanOptions } from './project-options.ts';
 
-/** Reads directories, and makes the request that asks for their units. */
+/** Reads unit directories and their git commit, and builds the project request for them. */
 export async function directoryChange(
   { terminal, connect }: Context,
   paths: readonly string[],
@@ -33,7 +33,7 @@ export async function directoryChange(
   return { ...change, request };
 }
 
-/** Also reads the sources that the units name. */
+/** Builds the project request for parsed directories, and reads the sources that units name. */
 export async function changeOf(
   directory: UnitDirectory,
   commit: NonNullable<ProjectRequest['commit']> | null,
@@ -78,7 +78,7 @@ export function requestedUnits(
 
 function directoryLocator(units: readonly DirectoryUnit[]): Locator {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
-  // Instances that were added by hand follow their template.
+  // An instance that is not in the directory, such as one added by hand, maps to its template.
   const find = (name: string): DirectoryUnit | undefined =>
     byName.get(name) ?? byName.get(templateOf(name) ?? '');
   return {
@@ -88,7 +88,7 @@ function directoryLocator(units: readonly DirectoryUnit[]): Locator {
     },
     ofMessage: (name, message) => {
       const { options = [], path = null } = find(name) ?? {};
-      // The options come from several files, so only their index tells them apart.
+      // Pass indexes as line numbers, because real line numbers repeat across the merged files.
       const index = lineOf(
         message,
         options.map((option, line) => ({ ...option, line })),

@@ -7,20 +7,20 @@ import { fetchRunLines, indented } from '../progress/run-lines.ts';
 
 type Row = RolloutBody['units'][number];
 
-/** If more units fail, they probably do so for the same reason. */
+/** The most journals to fetch. Further failures probably have the same cause. */
 const maxRuns = 3;
 
 /** Fetches and keeps the last journal lines of the runs that have failed in a rollout. */
 export class FailedRuns {
   readonly #client: Pick<ApiClient, 'journal'>;
-  /** By invocation id. */
+  /** The cached journal lines, by invocation id. */
   readonly #lines = new Map<string, readonly string[]>();
 
   constructor(client: Pick<ApiClient, 'journal'>) {
     this.#client = client;
   }
 
-  /** A run without lines is not asked for again, because its machine may be slow to answer. */
+  /** Fetches uncached journals. An empty result is cached too, as its machine may be slow. */
   async fetch({ units }: RolloutBody): Promise<void> {
     const runs = units.flatMap(({ unit, failure }) => {
       const { machine = '', invocationId = null, code } = failure ?? {};
@@ -38,7 +38,7 @@ export class FailedRuns {
     return this.#lines.get(failure?.invocationId ?? '') ?? [];
   }
 
-  /** Returns the rollout for `-o json`, with `lines` in each failure. */
+  /** Returns the rollout for `-o json`, with the journal `lines` added to each failure. */
   async added(rollout: RolloutBody): Promise<RolloutBody> {
     await this.fetch(rollout);
     const units = rollout.units.map(({ failure, ...unit }) =>
@@ -49,7 +49,7 @@ export class FailedRuns {
     return { ...rollout, units };
   }
 
-  /** Describes the failures of which there is more to say than their reason. */
+  /** Formats the failures that have journal lines or a rollback result to show. */
   async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
     await this.fetch(rollout);
     const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
@@ -64,7 +64,7 @@ export class FailedRuns {
   }
 }
 
-/** Says how the rollback of a unit has ended; null: it has none, or it is under way. */
+/** Describes how a unit's rollback ended. Null if there is none, or it is still running. */
 export function rollbackLine({ unit, failure }: Row): string | null {
   const { state, reason } = failure?.rollback ?? {};
   if (state === 'done') return `Unit ${unit} is back on its last good file`;
@@ -74,8 +74,8 @@ export function rollbackLine({ unit, failure }: Row): string | null {
 }
 
 /**
- * Says where a rollout is stuck, what runs meanwhile, and how to go on.
- * @param needsPrune - new units hold the places of those that an undo would bring back
+ * Says where a rollout is stuck, what runs meanwhile, and how to continue.
+ * @param needsPrune - whether new units would block those that an undo brings back
  */
 export function stuckText(rollout: RolloutBody, programName: string, needsPrune: boolean): string {
   const { project, number, units, completed, stuckAt } = rollout;
@@ -116,7 +116,7 @@ export function stuckText(rollout: RolloutBody, programName: string, needsPrune:
     completed.length === 0
       ? 'Correct it, and apply again'
       : `Correct it, or: ${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
-  // An instance that keeps the new file lifts the failure itself, by staying up after a restart.
+  // No retry is needed for a failed instance that kept the new file: a good restart clears it.
   const needsRetry =
     failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');
   const retry = needsRetry

@@ -3,17 +3,17 @@ import type { TreeChange, TreePair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
 export interface Place {
-  /** null: no file has it, as with a removed option, or in an undo. */
+  /** Null if there is no local file, as for a removed option or in an undo. */
   readonly path: string | null;
-  /** From 1. null: the file as a whole. */
+  /** The line, counted from 1, or null for the whole file. */
   readonly line: number | null;
 }
 
 type OptionChange = UnitChangeBody['options'][number];
 
-/** Finds the files behind the merged texts, which are all that musterd knows. */
+/** Maps positions in the merged texts that musterd sees back to the user's files and lines. */
 export interface Locator {
-  /** @param line - of the text that was sent; null for the unit file as a whole */
+  /** @param line - a line of the text that was sent, or null for the unit file as a whole */
   ofLine(unit: string, line: number | null): Place;
   /** Finds the option that a message names, or else the unit file. */
   ofMessage(unit: string, message: string): Place;
@@ -25,22 +25,22 @@ export type LocatedOption = OptionChange & Place;
 export interface LocatedChange extends Omit<UnitChangeBody, 'options'> {
   readonly path: string | null;
   readonly options: readonly LocatedOption[];
-  /** The places whose files change. The plan's `trees` describe them. Absent: there are none. */
+  /** The destinations whose files change, if any. The plan's `trees` has the details. */
   readonly trees?: readonly TreePair[];
 }
 
 /** A plan as `-o json` prints it. */
 export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
   readonly changes: readonly LocatedChange[];
-  /** Absent: no files change. */
+  /** The file changes. Absent if no files change. */
   readonly trees?: readonly TreeChange[];
-  /** The size of the files that the cluster lacks. Absent: there are none, or it is not known. */
+  /** The size of the files to upload. Absent if there are none, or if it is unknown. */
   readonly bytesToSend?: number;
 }
 
 export const nowhere: Place = { path: null, line: null };
 
-/** For changes that do not come from a directory. */
+/** A locator that finds nothing, for changes that do not come from a directory. */
 export const withoutFiles: Locator = {
   ofLine: () => nowhere,
   ofMessage: () => nowhere,

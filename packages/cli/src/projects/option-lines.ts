@@ -3,7 +3,7 @@ import { printable, shorten } from '../output/plain-text.ts';
 import { placeText } from './located-plan.ts';
 import type { LocatedOption } from './located-plan.ts';
 
-/** A change up to this length stands in one line with its place. */
+/** A change up to this many characters is shown on one line, as `old -> new`. */
 const shortChange = 50;
 const valueWidth = 70;
 const mostValues = 5;
@@ -43,7 +43,7 @@ function changeText(gone: string | undefined, come: string | undefined): string 
   return come === undefined ? `${gone} is removed` : `${gone} -> ${come}`;
 }
 
-/** Leaves out the equal values at both ends. Those in between stay, because their order counts. */
+/** Strips the common prefix and suffix of two lists. Equal values in between stay, for order. */
 export function changedValues(
   before: readonly string[],
   after: readonly string[],

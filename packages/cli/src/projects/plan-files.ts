@@ -6,10 +6,10 @@ import type { TreeAccess } from '../file-changes/read-changes.ts';
 import { treePairs } from '../file-changes/tree-pairs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
 
-/** An undo is run in an emergency, and must not wait long for details. */
+/** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
 const detailsMs = 10_000;
 
-/** Adds to a plan which files change. */
+/** Adds the changed files and their diffs to a plan. */
 export async function withFileChanges(
   plan: LocatedPlan,
   { units = [] }: ProjectRequest,
@@ -36,7 +36,7 @@ export async function withFileChanges(
   return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
 }
 
-/** Leaves the names of options and files in a plan, and takes their contents out. */
+/** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
 export function withoutContents(plan: LocatedPlan): LocatedPlan {
   const changes = plan.changes.map((change) => ({
     ...change,

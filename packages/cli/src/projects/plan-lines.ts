@@ -17,14 +17,14 @@ import { revisionHeading } from './rollout-lines.ts';
 export interface PlanStyle {
   readonly machineOf: (id: string) => string;
   readonly hasColour: boolean;
-  /** Each unit has an entry of its own, and nothing is shortened. */
+  /** With --full, each unit has an entry of its own, and nothing is shortened. */
   readonly isFull: boolean;
 }
 
 interface Style extends PlanStyle {
-  /** Long lists and values are shown whole, although units with the same change may be joined. */
+  /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
-  /** By `pairKey`. Each is removed when it has been shown, and further units only refer to it. */
+  /** Tree changes not yet printed, by `pairKey`. Later units with the same one say "as above". */
   readonly unshownTrees: Map<string, TreeChange>;
 }
 
@@ -58,7 +58,7 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   ];
 }
 
-/** Returns each warning once, with the units that it is about, and then the advice of a check. */
+/** Returns each distinct warning with its units, and a note on units without a health check. */
 export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
   const warnings = groupsOf(all, ({ text }) => text).map((group) =>
@@ -83,7 +83,7 @@ function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): strin
 }
 
 function sectionLines({ kind, heading, colour, changes }: PlanSection, style: Style): string[] {
-  // The plan has to name each unit whose end the user agrees to.
+  // Name all units that are stopped or destroyed, because the user has to approve that.
   const namesAll = style.isFull || kind === 'destroyed' || kind === 'stopped';
   const entries = entriesOf(changes, style);
   const shown = namesAll || style.isWhole ? entries : entries.slice(0, mostEntries);
@@ -97,7 +97,7 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
   ];
 }
 
-/** Joins instances with the same change. In a long section it also joins unrelated units. */
+/** Groups instances with the same change. A long section also groups unrelated units. */
 function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
   if (isFull) return changes.map((change) => [change]);
   const byTemplate = groupsOf(
@@ -109,7 +109,7 @@ function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): En
   return groupsOf(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
 }
 
-/** Is equal for changes that differ only in their units, files and machines. */
+/** Returns a grouping key that ignores a change's unit name, file paths and machines. */
 function signatureOf(change: LocatedChange): string {
   return JSON.stringify([
     phrasesOf(change),
@@ -153,7 +153,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   ];
 }
 
-/** Returns the reasons for a restart first. An option keeps its place if all units share it. */
+/** Returns the changed options, restart causes first. Locations stay only if all units agree. */
 function sharedOptions(entry: Entry): LocatedOption[] {
   const isShared = (option: LocatedOption, i: number): boolean =>
     entry.every(({ options }) => placeText(options[i] ?? nowhere) === placeText(option));
@@ -193,7 +193,7 @@ function phrasesOf(change: LocatedChange): string[] {
     change.isRestarted ? paceText(change) : null,
     change.isFirst ? 'early, as a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
-  // This is so after an undo, for units that the undone revision had not reached.
+  // An update without any difference occurs after an undo, for units not yet rolled out.
   const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }

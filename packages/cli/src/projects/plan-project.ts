@@ -20,7 +20,7 @@ export interface ProjectChange {
   readonly project: string;
   readonly request: ProjectRequest;
   readonly locator: Locator;
-  /** The trees that the texts of the request name. Absent: they name none. */
+  /** The trees that the request's unit files refer to. Absent if there are none. */
   readonly trees?: LocalTrees;
 }
 
@@ -74,7 +74,7 @@ export function printRefusals(terminal: Terminal, { plan, machineOf }: Planned):
   }
 }
 
-/** Prints an error of the API about units with their files and lines. @throws always */
+/** Prints an API error about units with the user's file names and lines, and then throws. */
 export function explainRefusal(terminal: Terminal, locator: Locator, error: unknown): never {
   if (!(error instanceof ApiError) || error.units.length === 0) return explainOldVersion(error);
   const lines = error.units.map(({ name, code, line, reason, message }) => {
@@ -84,7 +84,7 @@ export function explainRefusal(terminal: Terminal, locator: Locator, error: unkn
     if (place === null) return message;
     return `${place}: ${code === 'unit-file' || code === 'unit-file-syntax' ? reason : message}`;
   });
-  // All instances of a template have the mistakes of its file.
+  // Deduplicate, because all instances of a template report the errors in its file.
   for (const line of new Set(lines)) terminal.printError(printable(line));
   throw new OperationError('nothing was changed', { cause: error });
 }

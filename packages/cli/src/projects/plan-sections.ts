@@ -1,7 +1,7 @@
 import { parseUnitName, templateOf } from '@muster/core';
 import type { LocatedChange } from './located-plan.ts';
 
-/** The parts of a plan, in order. What is destroyed comes last, right above the question. */
+/** The sections of a plan, in order. Destroyed units come last, right above the prompt. */
 const kinds = [
   { kind: 'new', heading: 'New', colour: 'green' },
   { kind: 'started', heading: 'Started', colour: 'green' },
@@ -14,7 +14,7 @@ const kinds = [
 ] as const;
 
 export interface PlanSection {
-  /** Also the words for it in the last line of a plan. */
+  /** Identifies the section, and is also printed in the plan's summary line. */
   readonly kind: (typeof kinds)[number]['kind'];
   readonly heading: string;
   readonly colour?: 'green' | 'yellow' | 'red';

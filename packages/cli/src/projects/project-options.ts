@@ -17,7 +17,7 @@ export interface PlanOptions extends DataOptions {
   readonly reset?: boolean;
   readonly force?: boolean;
   readonly full?: boolean;
-  /** false: the plan shows no values of options and no lines of files. */
+  /** If false, the plan shows neither option values nor file diffs. */
   readonly diff?: boolean;
 }
 

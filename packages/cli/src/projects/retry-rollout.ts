@@ -16,7 +16,7 @@ import { followRollout } from './apply-project.ts';
 
 export type RetryOptions = DataOptions & WaitOptions;
 
-/** Tries a failed change again, and follows it. A project goes before a unit of the same name. */
+/** Retries a failed change and waits for it. The name is tried as a project, then as a unit. */
 export async function retryRollout(
   context: Context,
   target: string,
@@ -36,7 +36,7 @@ export async function retryRollout(
     );
   const { result, revision, number, units, runAgain } = retry;
   for (const job of runAgain) terminal.printError(`note: ${job} has Once=yes, and runs again.`);
-  // A retry that is repeated must not succeed while the change has not.
+  // Also wait if a retry is already running, so that repeating it does not succeed early.
   const isFollowed = options.block && (result === 'begun' || units.length > 0);
   if (options.output === 'text') {
     const what = number === undefined ? `The change of ${name}` : `Revision ${number} of ${name}`;

@@ -11,7 +11,7 @@ type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;
 
 export interface RolloutStyle {
   readonly hasColour: boolean;
-  /** In ms since the epoch. */
+  /** The current time in ms since the epoch. */
   readonly now: number;
 }
 
@@ -25,7 +25,7 @@ export function revisionHeading(body: Source & Pick<Summary, 'project' | 'number
   return `Project ${body.project}, revision ${body.number}${sourceText(body)}`;
 }
 
-/** Says where a revision comes from. The text is empty or begins with a comma. */
+/** Formats the undo target and commit of a revision. The text is empty or begins with a comma. */
 export function sourceText(source: Source): string {
   const { origin, subject, restores } = source;
   const undo = restores === null ? '' : `, back to revision ${restores}`;
@@ -94,7 +94,7 @@ export function unfinishedLine(summary: Summary): string {
   return `  Rollout of ${summary.project}, revision ${summary.number}: ${stateText(summary)}`;
 }
 
-/** Names one machine, and counts several. Returns null for none. */
+/** Returns the label of a single machine, "N machines" for several, or null for none. */
 export function machinesText(
   ids: readonly string[],
   machineOf: (id: string) => string,

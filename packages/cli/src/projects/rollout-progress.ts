@@ -22,9 +22,9 @@ export class RolloutProgress {
   readonly #printed = new Map<string, UnitProgress['state']>();
   readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
   readonly #runs: FailedRuns;
-  /** Units that were seen to have failed, and whose failure was not stored then. */
+  /** Units whose failure was seen once before the leader had stored it. */
   readonly #suspects = new Set<string>();
-  /** The line about its rollback that was last printed for each unit. */
+  /** The last rollback message that was printed for each unit. */
   readonly #rollbacks = new Map<string, string>();
   #status: string | null = null;
 
@@ -40,7 +40,7 @@ export class RolloutProgress {
     this.#changes = new Map(plan.changes.map((change) => [change.unit, change]));
   }
 
-  /** Fetches the journal lines that `show` prints with the failures of this answer. */
+  /** Prefetches the journal lines that `show` prints for the failures in this response. */
   prepare(rollout: RolloutBody): Promise<void> {
     return this.#runs.fetch(rollout);
   }
@@ -51,7 +51,7 @@ export class RolloutProgress {
     );
     for (const unit of shown) {
       if (this.#isFirstSight(unit)) continue;
-      // While others change, a blocked or skipped unit may still get a machine.
+      // Hold back `blocked` and `skipped` while rolling, as such a unit may still get a machine.
       if (unit.state === 'done' || unit.state === 'failed' || state !== 'rolling')
         this.#print(unit);
       this.#printRollback(unit);
@@ -61,7 +61,7 @@ export class RolloutProgress {
     this.setStatus(`${project}: ${done} of ${shown.length} units are done${waits}`);
   }
 
-  /** For a completed rollout, whose answer need not list the units that are gone. */
+  /** Prints the destroyed units at the end, because a completed rollout may not list them. */
   showDestroyed(): void {
     for (const { unit, action } of this.#changes.values()) {
       if (action !== 'destroy') continue;
@@ -83,7 +83,7 @@ export class RolloutProgress {
     if (!this.#terminal.isLive && this.#status !== null) this.#terminal.printError(this.#status);
   }
 
-  /** The leader stores a failure a moment after it has happened, with a fuller reason. */
+  /** Delays a new failure by one poll, because the leader soon stores it with a better reason. */
   #isFirstSight({ unit, failure }: UnitProgress): boolean {
     if (failure === undefined || failure.isStored === true || this.#suspects.has(unit))
       return false;
@@ -114,10 +114,10 @@ export class RolloutProgress {
     for (const line of indented(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
 
-  /** Returns null if the unit's desired state says best what has happened. */
+  /** Returns the verb for a finished unit, or null to print its desired state instead. */
   #doneWord(unit: string): string | null {
     const change = this.#changes.get(unit);
-    // An earlier revision that was not completed has written it, and a job does not run again.
+    // The unit is not in this plan: an unfinished earlier revision wrote it. A job is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
     if (change?.action !== 'update' || change.from !== change.to) return null;
     return kindOf(change) === 'restarted' ? 'restarted' : 'updated';

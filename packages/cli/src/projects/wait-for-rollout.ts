@@ -7,26 +7,26 @@ import type { RolloutProgress } from './rollout-progress.ts';
 
 export interface RolloutWait {
   readonly project: string;
-  /** The revision of the project. */
+  /** The number of the project revision to wait for. */
   readonly number: number;
-  /** A revision of etcd at which the project has it. */
+  /** An etcd revision at which that project revision is already stored. */
   readonly revision: number;
-  /** The rollout is done when the project is gone. */
+  /** If true, the rollout is done when the project no longer exists. */
   readonly isDestroying: boolean;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
-  /** For how long musterd or etcd may be unavailable; absent: the default of `follow`. */
+  /** How long musterd or etcd may be unavailable. If absent, the default of `follow` applies. */
   readonly patienceMs?: number;
   readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
 }
 
 export interface RolloutEnd {
   readonly result: 'done' | 'stuck' | 'superseded' | 'timed-out' | 'interrupted';
-  /** The last answer. null: there was none, or the project is gone. */
+  /** The last response. Null if there was none, or if the project is gone. */
   readonly rollout: RolloutBody | null;
 }
 
-/** A unit that its machine is about to start again makes a rollout look stuck for a moment. */
+/** How long a rollout must stay stuck, because a unit about to restart briefly looks stuck. */
 const stuckMs = 2000;
 
 type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
@@ -46,7 +46,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
         ? client.rollout(project, Math.max(known, revision))
         : client.rolloutAfter(project, known, signal)
     ).catch(nullFor('not-found'));
-    // A deployment that hangs is worse than one that fails, so a silent etcd uses up the patience.
+    // Treat an etcd outage as a failed request, so that a deployment times out instead of hanging.
     if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
     if (rollout?.number === wait.number) await progress?.prepare(rollout);
     return { revision: rollout?.revision ?? revision, rollout };
@@ -62,7 +62,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
       stuckSince = now === 'stuck' ? (stuckSince ?? performance.now()) : null;
       return now !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
     },
-    // musterd computes each answer for all units, so a large rollout is asked for less often.
+    // Poll a large rollout less often, because musterd computes each response for all units.
     pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
     onOutage: ({ message }) => progress?.setStatus(`${message}; trying again`),
   }).catch((error: unknown) => {
@@ -80,7 +80,7 @@ function resultOf(
   rollout: RolloutBody | null,
   { number, isDestroying }: RolloutWait,
 ): RolloutEnd['result'] | null {
-  // A lower number belongs to a new project of the same name.
+  // A lower revision number means that the project was destroyed and created again.
   if (rollout === null || rollout.number < number) return isDestroying ? 'done' : 'superseded';
   if (rollout.number > number) return rollout.completed.includes(number) ? 'done' : 'superseded';
   if (rollout.state === 'stuck') return 'stuck';

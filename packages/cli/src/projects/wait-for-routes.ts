@@ -15,20 +15,20 @@ interface RoutesWait {
   readonly machineOf: (id: string) => string;
   /** A revision of etcd at which the rollout is done. */
   readonly revision: number;
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
 }
 
 interface Verdict {
-  /** Why a request would fail now, although it should work soon. null: nothing is left to wait for. */
+  /** A temporary reason why requests would still fail, or null if there is nothing to wait for. */
   readonly waitsFor: string | null;
-  /** Why requests fail until somebody acts. */
+  /** A permanent reason why requests fail, which an operator has to fix. */
   readonly failure: string | null;
-  /** Hosts that have no certificate yet, and get none from the cluster itself. */
+  /** Hosts without a certificate that the internal CA does not provide either. */
   readonly uncertified: readonly string[];
 }
 
-/** In seconds. A proxy collects changes for 5 s, and puts a reload off for up to 60 s. */
+/** The default timeout in seconds. A proxy batches changes for 5 s, and may defer 60 s more. */
 const defaultTimeout = 75;
 
 /**
@@ -67,7 +67,7 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
   return last.routes?.routes.some((route) => route.project === project) ?? false;
 }
 
-/** A cluster without a proxy has nothing to wait for. The plan has warned of that. */
+/** Checks whether the proxies serve a project's routes. Without proxies, nothing is pending. */
 export function judgeRoutes(
   { routes: all, proxies, certificates }: Pick<RoutesBody, 'routes' | 'proxies' | 'certificates'>,
   project: string,
@@ -79,7 +79,7 @@ export function judgeRoutes(
     return { waitsFor: null, failure: null, uncertified: [] };
   const units = new Set(routes.flatMap(({ copies }) => copies.map(({ unit }) => unit)));
   const cutOff = up.find(({ unreachable }) => unreachable?.some(({ unit }) => units.has(unit)));
-  // A proxy that refuses a certificate goes on with the last good one, and `status` says so.
+  // Do not wait for a proxy that rejected a certificate. It keeps the old one, as `status` shows.
   const behind = up.filter(({ machine, refused }) =>
     routes.some(
       ({ servedBy, certificate }) =>

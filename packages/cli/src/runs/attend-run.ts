@@ -15,7 +15,7 @@ const pauseMs = 500;
 const brokenPipeStatus = 141;
 
 /**
- * Starts a run, and ties the streams and signals of this process to it until it ends.
+ * Starts a run, and connects this process's streams and signals to it until it ends.
  * @throws {ApiError | UnreachableError} only if nothing was started
  */
 export async function attendRun(
@@ -31,11 +31,11 @@ class Attendant {
   readonly #context: Context;
   readonly #place: RunPlaceBody;
   readonly #request: RunRequest;
-  /** The run goes on without a connection. */
+  /** Whether the run continues after the connection is lost, as jobs and --nohup do. */
   readonly #outlives: boolean;
   #run: RemoteRun | null = null;
   #wantsStop = false;
-  /** Somebody else has started the job, so Ctrl-C does not stop it. */
+  /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
   #isGuest = false;
 
   constructor(context: Context, place: RunPlaceBody, request: RunRequest) {
@@ -51,7 +51,7 @@ class Attendant {
     process.stdout.prependListener('error', this.#onOutputError);
     try {
       let result = await this.#begin(channel);
-      // Ctrl-C also ends the ssh of a tunnel, so a stop may need a new connection.
+      // Reconnect also for a stop, because Ctrl-C kills the ssh process of a tunnel too.
       while (result.type === 'lost' && (this.#outlives || this.#wantsStop)) {
         this.#say(`warning: ${this.#lostContact(result.reason)}; trying to attach again`);
         result = await this.#attachAgain();
@@ -128,14 +128,14 @@ class Attendant {
     this.#say('stopping the run; a second Ctrl-C ends only the waiting');
   };
 
-  /** Other verbs end with 0 when their reader has gone. Here that would claim a success. */
+  /** Exits with 141 on a broken pipe. The usual status 0 would claim that the run succeeded. */
   #onOutputError = (error: NodeJS.ErrnoException): void => {
     if (error.code === 'EPIPE' || error.code === 'ECONNRESET') process.exit(brokenPipeStatus);
     this.#say(`error: cannot write the output: ${fileProblem(error).text}`);
     process.exit(unknownStatus);
   };
 
-  /** Output that nobody reads would keep the process from ending by itself. */
+  /** Exits at once without waiting for the run, since unread output would keep Node alive. */
   #leave(): never {
     this.#say(`the run may go on: "musterctl run --stop ${this.#request.unit}" stops it`);
     process.exit(exitStatus.interrupted);
@@ -150,7 +150,7 @@ class Attendant {
   }
 }
 
-/** A machine says `attached` until it has noticed the end of the old connection. */
+/** Checks if attaching can be retried. `attached` lasts until the old connection is seen to end. */
 function mayPass(error: unknown): boolean {
   if (!(error instanceof ApiError)) return error instanceof UnreachableError;
   return error.status >= 500 || error.code === 'attached' || error.code === 'going-down';

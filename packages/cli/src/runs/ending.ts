@@ -20,7 +20,7 @@ export function endingOf(result: RunResult): Ending {
       const { exit, stopped } = result;
       const status = exit.code === 'exited' ? exit.status : 128 + exit.status;
       if (stopped === undefined) return { status, message: null };
-      // Many programs answer SIGTERM with 0, although their work is not done.
+      // Report 143 instead of 0, as many programs exit with 0 on SIGTERM without having finished.
       return { status: status === 0 ? terminatedStatus : status, message: whyStopped[stopped] };
     }
     case 'not-started':

@@ -4,16 +4,16 @@ import { isatty } from 'node:tty';
 import type { RemoteRun } from '@muster/client';
 import type { RunRequest, WindowSize } from '@muster/core';
 
-/** Ctrl-C also ends the program that writes the input. The signal gets this time to arrive first. */
+/** Delays EOF. Ctrl-C also kills the program that feeds the input, and SIGINT must come first. */
 const signalMs = 50;
 
-/** Returns null unless both input and output are terminals. */
+/** Returns the size and type of the local terminal, or null unless stdin and stdout are TTYs. */
 export function ownTerminal(term = ''): NonNullable<RunRequest['terminal']> | null {
   if (!isatty(0) || !isatty(1)) return null;
   return { ...windowSize(), ...(/^[\w.+-]{1,64}$/.test(term) ? { term } : {}) };
 }
 
-/** Passes each key and the size of the window on. @returns a function that ends this */
+/** Enters raw mode and forwards window resizes. @returns a function that undoes both */
 export function lendTerminal(run: RemoteRun): () => void {
   const resize = (): void => run.resize(windowSize());
   process.stdin.setRawMode(true);
@@ -29,7 +29,7 @@ export function lendTerminal(run: RemoteRun): () => void {
   };
 }
 
-/** Rejects if the input cannot be read to its end, and then leaves that of the run open. */
+/** Forwards standard input to the run. On a read error it rejects without sending EOF. */
 export async function sendInput(run: RemoteRun): Promise<void> {
   for await (const piece of process.stdin) if (Buffer.isBuffer(piece)) await run.write(piece);
   setTimeout(() => run.endInput(), signalMs).unref();
@@ -42,7 +42,7 @@ export async function printOutput(run: RemoteRun): Promise<void> {
   }
 }
 
-/** Node writes to a terminal synchronously, so one that is paused would hold up the pings. */
+/** Makes terminal writes asynchronous, or a paused terminal would block the keep-alive pings. */
 function unblocked(stream: NodeJS.WriteStream & { readonly fd: number }): Writable {
   if (!stream.isTTY) return stream;
   const own = createWriteStream('', { fd: stream.fd, autoClose: false });
@@ -52,7 +52,7 @@ function unblocked(stream: NodeJS.WriteStream & { readonly fd: number }): Writab
   });
 }
 
-/** A terminal that nobody has given a size reports 0. */
+/** Falls back to 80x24, because a terminal without a configured size reports 0. */
 function windowSize(): WindowSize {
   return { rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 };
 }

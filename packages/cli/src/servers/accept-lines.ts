@@ -7,7 +7,7 @@ import { isOnHold } from '../progress/wait-for-hold.ts';
 
 export type Copy = RestoreBody['copies'][number];
 
-/** A table with more rows is folded. */
+/** A table with more rows than this groups its units. */
 const maxRows = 40;
 const maxNames = 10;
 
@@ -28,14 +28,14 @@ const otherEffects: Readonly<Record<string, string>> = {
   stops: 'be stopped: that was asked for during the hold',
 };
 
-/** Whether a copy stays kept unless somebody releases it. */
+/** Checks whether a copy remains kept after the hold, until it is released with --replace. */
 export function staysKept({ outcome }: Copy): boolean {
   return outcome.startsWith('kept-');
 }
 
-/** Says what the end of the hold, or a release, does with each copy. */
+/** Formats a table of what ending the hold, or a release, will do to each copy. */
 export function effectTable(body: RestoreBody, copies: readonly Copy[]): string[] {
-  // The question speaks of the units of the machines that are not back.
+  // Units of missing machines are omitted, because a separate sentence covers them.
   const shown = copies.filter((each) => each.outcome !== 'starts-elsewhere' || each.mayRunAgain);
   return tableOf(body, 'WILL', shown, effectOf);
 }
@@ -79,7 +79,7 @@ function tableOf(
   return [...formatTable(['UNIT', 'MACHINE', heading], rows, false), ...folded];
 }
 
-/** Says what else the backup has under way. */
+/** Returns notes on the cordons, rollouts and rolling changes that resume after the hold. */
 export function holdNotes(body: RestoreBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
   return [
@@ -105,13 +105,13 @@ export function holdNotes(body: RestoreBody): string[] {
   ];
 }
 
-/** No record tells whether these cases apply, so the operator has to judge them. */
+/** Risks that are always printed, because no record shows whether they apply. */
 export const holdWarnings = [
   'Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME',
   'A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.',
 ];
 
-/** Returns what becomes of the machines that are not back. null: all are back. */
+/** Says that the units of missing machines will start elsewhere. Null if none is missing. */
 export function missingSentence(body: RestoreBody): string | null {
   if (body.missing.length === 0) return null;
   return `The units of ${machineList(body, body.missing)} will start elsewhere.`;

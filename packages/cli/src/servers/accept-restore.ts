@@ -27,7 +27,7 @@ import type { SavedFile } from './save-kept.ts';
 export interface AcceptOptions extends ConfirmOptions, DataOptions {
   readonly save?: string;
   readonly replace?: true;
-  /** With `replace`: the units for which the backup wins. Empty: all kept ones. */
+  /** The kept units that --replace applies to. If empty, it applies to all of them. */
   readonly units: readonly string[];
   readonly dryRun?: boolean;
   /** The global option --timeout, in seconds. */
@@ -37,11 +37,11 @@ export interface AcceptOptions extends ConfirmOptions, DataOptions {
 interface Run extends Context {
   readonly client: ApiClient;
   readonly options: AcceptOptions;
-  /** Prints lines for people: on standard error with -o json or yaml. */
+  /** Prints messages, on standard error if the output format is JSON or YAML. */
   readonly say: (...lines: string[]) => void;
 }
 
-/** How often the question is asked while the preview keeps getting worse. */
+/** The most confirmation prompts, if the server keeps rejecting the preview as stale. */
 const maxQuestions = 5;
 
 /** Ends the hold after a restore, and lists, saves or replaces the kept units. */
@@ -57,7 +57,7 @@ export async function acceptRestore(
   };
   const run = { ...context, client: context.connect(), options, say };
   assertCurrent(context, run.client);
-  // Nothing is replaced unless all files are saved.
+  // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;
   if (dryRun && (isOnHold(body) || replace !== undefined))
@@ -83,7 +83,7 @@ async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
     await release(client, released);
   }
   if (released.length > 0) body = await waitForRelease(run, body, released);
-  // Right after the hold, a machine may not have reported yet that its unit is assigned to it.
+  // Right after the hold, filter out copies that only appear kept because of a stale report.
   const kept = isOnHold(first) ? body.copies.filter(staysKept) : body.copies;
   if (kept.length === 0)
     say(

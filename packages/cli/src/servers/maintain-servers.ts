@@ -9,12 +9,12 @@ type Next = EtcdMaintenanceBody['next'];
 
 const doing = { restart: 'Restarting', defragment: 'Defragmenting' } as const;
 
-/** The only server may need a minute for new settings, and another one for its old ones. */
+/** The tolerated outage. A lone server may try new settings for a minute, then its old ones. */
 const patienceMs = 180_000;
 
 /**
- * Confirms one restart or defragmentation of etcd after the other, until none is due.
- * @param timeout - the user's limit, in seconds
+ * Approves the pending restarts and defragmentations of etcd one by one, until none is due.
+ * @param timeout - the value of --timeout, in seconds
  * @throws {OperationError} if one fails, or the next cannot begin
  */
 export async function maintainServers(
@@ -41,7 +41,7 @@ export async function maintainServers(
     terminal,
     timeout,
     patienceMs,
-    // The answers have no revisions, because a full etcd makes none.
+    // Use a dummy revision, because these responses have none: a full etcd accepts no writes.
     revision: 0,
     ask: async () => {
       const answer = await client.etcdMaintenance();

@@ -13,7 +13,7 @@ export interface SavedFile {
   readonly unit: string;
   readonly machine: string;
   readonly path: string;
-  /** With which verb the cluster takes the unit over as it is. */
+  /** The musterctl verb that adopts the unit from this file in its current state. */
   readonly verb: 'start' | 'load';
 }
 
@@ -49,7 +49,7 @@ export async function saveKeptFiles(
     }
     for (const { unit, hash, desiredState } of own) {
       const text = texts.get(unit) ?? '';
-      // Both names come from the machine, and must not lead out of the directory.
+      // Validate the unit name and machine id, as they are untrusted and become path components.
       if (checkUnitName(unit) !== null || !/^[\w-]+$/.test(machine) || !hasHash(text, hash)) {
         problems.push(
           `${host} does not have the file of ${printable(unit)}: see "systemctl cat" there`,
@@ -92,7 +92,7 @@ function hasHash(text: string, hash: string): boolean {
   return file !== null && hashUnitFile(file) === hash;
 }
 
-/** Returns why the file does not have the text. null: it has, perhaps from an earlier run. */
+/** Creates a file, or accepts an identical existing one. Returns an error message, or null. */
 function writeOnce(file: string, text: string): string | null {
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });

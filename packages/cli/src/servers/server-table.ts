@@ -22,7 +22,7 @@ type Health = NonNullable<Server['health']>;
 
 const redIf = (isBad: boolean, text: string): Cell => (isBad ? { text, colour: 'red' } : text);
 
-/** The columns of `musterctl servers`. An etcd that the operator runs has only the first ones. */
+/** The columns of `musterctl servers`. An externally managed etcd has fewer of them. */
 export function serverColumns(
   { isManaged, servers }: Omit<ServersBody, 'votes'>,
   { now, isFull = false }: { readonly now: number; readonly isFull?: boolean },
@@ -79,7 +79,7 @@ function databaseCell({ member, health }: Server): Cell {
   return redIf(isDatabaseFull(health), text);
 }
 
-/** The lines below the table. */
+/** Returns the notes below the server table: the state of the quorum, and remedies. */
 export function closingLines({ isManaged, votes, servers }: ServersBody): string[] {
   const moved = servers
     .filter(({ health }) => health?.lacksAddress === true)

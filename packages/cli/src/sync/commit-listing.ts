@@ -58,7 +58,7 @@ function commitListing({ tree, git, spool }: Commit, top: Entry, named: string):
       return tree.read(file.path, maxRulesBytes);
     },
     list: (isLeftOut) => {
-      // The loop also reaches the entries that it adds.
+      // This walks the whole tree, because a Map iterator also visits entries added on the way.
       for (const [path, { children }] of entries) {
         for (const [name, child] of children ?? []) {
           const below = path === '' ? name : `${path}/${name}`;
@@ -95,8 +95,8 @@ function describe(path: string, entry: Entry, targets: ReadonlyMap<string, Buffe
 
 /**
  * Streams the contents of files into the spool, with one call of git.
- * @param sizes - by the ids of the files
- * @returns where each of them begins
+ * @param sizes - the size of each blob, by its git id
+ * @returns the offset of each blob in the spool
  */
 async function copyBlobs(
   git: Git,

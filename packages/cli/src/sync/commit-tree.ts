@@ -9,9 +9,9 @@ export interface Entry {
   readonly id: string;
   readonly size: number;
   readonly isExecutable: boolean;
-  /** null for the top of the repository. */
+  /** Null for the root of the repository. */
   readonly parent: Entry | null;
-  /** null for all but directories, because an empty map takes more memory than the rest. */
+  /** Null for anything but a directory, because an empty Map per file would waste memory. */
   readonly children: Map<string, Entry> | null;
 }
 
@@ -20,10 +20,10 @@ const typeByMode: Readonly<Record<string, Entry['type']>> = {
   '120000': 'link',
   '160000': 'submodule',
 };
-/** These two are the limits of Linux. */
+/** The limits of Linux for nested symbolic links, and for the length of a link's target. */
 const maxLinks = 40;
 export const maxLinkBytes = 4096;
-/** Small files near one that is read are fetched with it, because each call of git takes 3 ms. */
+/** Limits for prefetching small neighbouring files, which saves git calls of 3 ms each. */
 const nearby = { bytes: 8192, files: 20_000 };
 const lfsPointer = 'version https://git-lfs.github.com/spec/';
 
@@ -39,7 +39,7 @@ export class CommitTree implements FileTree {
     children: new Map(),
   };
   readonly #blobs = new Map<string, Buffer>();
-  /** For a directory: the small files near it that are not fetched yet. */
+  /** The small files that can still be prefetched, by directory. */
   readonly #unfetched = new Map<Entry | null, Entry[]>();
   readonly #git: Git;
 
@@ -94,7 +94,7 @@ export class CommitTree implements FileTree {
     return entry;
   }
 
-  /** Follows the links in a path. @throws if it leads through a submodule, or in a circle */
+  /** Resolves a path with its links. @throws on a submodule or a loop of links */
   resolve(path: string): Entry | 'missing' | 'outside' | 'null-device' {
     if (path.startsWith('/')) return 'outside';
     const parts = path.split('/');

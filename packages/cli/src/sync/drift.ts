@@ -2,7 +2,7 @@ import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
 import { groupsOf, nameList } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
 
-/** How the cluster differs from a commit that a sync has brought earlier. */
+/** How the cluster differs from a commit that an earlier sync has applied. */
 export interface Drift {
   /**
    * - `undo`: a revision was undone. No sync changes that, or a timer would bring a bad commit back.
@@ -14,12 +14,12 @@ export interface Drift {
 }
 
 /**
- * Returns null if the cluster is as the commit says, or is being made so by a rollout.
- * @param plan - for the units of the commit, without `prune`, `adopt` and `reset`
- * @param isUndo - whether the present revision is an undo. Only `plan` knows of earlier ones.
+ * Returns the drift, or null if the cluster matches the commit or a rollout is making it match.
+ * @param plan - the plan for the units of the commit, without `prune`, `adopt` and `reset`
+ * @param isUndo - whether the current revision is an undo. Earlier ones are in `plan.wasUndone`.
  */
 export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
-  // A plan that needs no revision still lists what the present rollout has to do.
+  // A plan without changes still lists the pending steps of the current rollout. Ignore those.
   const changes = plan.changes.filter(
     ({ action }) => plan.hasChanges || action === 'keep' || action === 'leave',
   );

@@ -4,11 +4,11 @@ import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
-/** The list of a commit's files reaches this with about a million files. */
+/** Limits git's buffered output. The file list of a commit reaches it at a million files. */
 const maxAnswerBytes = 128 * 1024 ** 2;
 const keptErrorLength = 64 * 1024;
 const tooLate = 'it took too long; --timeout gives it more time';
-/** Set by git for its hooks. They would lead to the repository of a hook that calls `sync`. */
+/** Variables that git sets for hooks. They are removed, or git would use the hook's repository. */
 const localVariables =
   /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
 
@@ -16,7 +16,7 @@ interface RunOptions {
   /** Further environment variables. */
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string;
-  /** Takes the output, which is then not returned. What it throws ends git. */
+  /** Receives the output instead of it being returned. If this throws, git is killed. */
   readonly write?: (piece: Buffer) => void;
 }
 
@@ -37,7 +37,7 @@ export class Git {
     SSH_ASKPASS_REQUIRE: 'never',
   };
 
-  /** @param signal - ends git with all that it has started */
+  /** @param signal - kills git and its child processes when it aborts */
   constructor(directory: string, signal: AbortSignal) {
     const settings = ['core.hooksPath=/dev/null', 'gc.auto=0', 'maintenance.auto=false'];
     this.#options = [`--git-dir=${directory}`, ...settings.flatMap((each) => ['-c', each])];
@@ -53,13 +53,13 @@ export class Git {
     return new Promise((resolve, reject) => {
       if (this.#signal.aborted)
         throw new OperationError(printable(withoutPasswords(`${failure}: ${tooLate}`)));
-      // In a session of its own, ssh has no terminal on which to ask for a password.
+      // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
         detached: true,
         stdio: 'pipe',
       });
-      // If git ends before it has read its input, its status says why.
+      // Write errors are ignored. If git exits early, its exit status says why.
       child.stdin.on('error', () => {}).end(input);
       let [out, err] = ['', ''];
       const end = (): void => {
@@ -140,13 +140,13 @@ function reasonIn(errors: string): string {
   return lines.find((line) => /^(?:remote: +)?(?:fatal|error):/i.test(line)) ?? lines.at(-1) ?? '';
 }
 
-/** GitLab frames its messages with empty lines and rulers. */
+/** Returns the lines with letters or digits, dropping GitLab's blank lines and rulers. */
 function linesWithWords(text: string): string[] {
   const lines = text.split('\n').map((line) => line.trim());
   return lines.filter((line) => /[\p{L}\p{N}]/u.test(line.replace(/^remote:/, '')));
 }
 
-/** Messages end in the journal, and a URL may contain a token. */
+/** Strips credentials from URLs in a message, because messages end up in the journal. */
 export function withoutPasswords(text: string): string {
   return text.replace(/(https?:\/\/)[^/\s]*@/gi, '$1');
 }

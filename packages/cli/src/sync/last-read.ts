@@ -13,13 +13,13 @@ export interface CommitContent {
 }
 
 /**
- * Remembers the last commit in the `CacheDirectory=` of the unit, so that a run without news fetches
- * nothing. The cluster alone knows what was applied: a note that is lost only costs a fetch.
+ * Caches the last commit in the unit's `CacheDirectory=`, so that a sync without a new commit
+ * fetches nothing. Only the cluster knows what was applied, so losing the cache just costs a fetch.
  */
 export class LastRead {
   readonly #file: string | null;
 
-  /** @param settings - everything that decides what is read from a commit */
+  /** @param settings - the cache key: all options that affect what is read from a commit */
   constructor(settings: unknown) {
     const [directory = ''] = (process.env['CACHE_DIRECTORY'] ?? '').split(':');
     this.#file = directory === '' ? null : path.join(directory, `sync-${hashOf(settings)}.json`);
@@ -37,10 +37,10 @@ export class LastRead {
 
   save(content: CommitContent): void {
     try {
-      // Unit files may contain secrets.
+      // Only the owner may read the cache, because unit files may contain secrets.
       if (this.#file !== null) writeFileSync(this.#file, JSON.stringify(content), { mode: 0o600 });
     } catch {
-      // The next run fetches the commit again.
+      // Without the cache, the next sync simply fetches the commit again.
     }
   }
 }

@@ -21,12 +21,12 @@ export interface FetchedCommit {
   readonly tree: CommitTree;
 }
 
-/** Returns the id of the commit that a source stands for at present, without fetching it. */
+/** Resolves the branch or tag to its current commit id, without fetching the commit. */
 export async function readHead(git: Git, source: Source): Promise<string> {
   const { url, branch, tag, commit } = source;
   if (commit !== undefined) return commit;
   const ref = refOf(source);
-  // An annotated tag has an id of its own. That of its commit is listed under this name.
+  // For an annotated tag, git lists the id of the commit under the peeled name `TAG^{}`.
   const peeled = `${ref}^{}`;
   const lines = await git.run(
     ['ls-remote', '--', url, ref, peeled, ...(branch === undefined ? [] : [`refs/tags/${branch}`])],
@@ -48,8 +48,8 @@ export async function readHead(git: Git, source: Source): Promise<string> {
 }
 
 /**
- * Fetches the commit that a source stands for. Its history plays no part.
- * @param head - the result of `readHead`. The source may have moved on since then.
+ * Makes a shallow fetch of the source's current commit.
+ * @param head - the result of `readHead`. The branch may have moved on since then.
  */
 export async function fetchCommit(git: Git, source: Source, head: string): Promise<FetchedCommit> {
   const { url, signed } = source;

@@ -42,19 +42,19 @@ interface Sync extends Context {
   readonly client: ApiClient;
   readonly options: SyncOptions;
   readonly signal: AbortSignal;
-  /** As they were before git was asked, so that the slower of two runs is refused. */
+  /** The projects as read before the fetch, so that the slower of two racing syncs is rejected. */
   readonly projects: ProjectsBody['projects'];
 }
 
-/** A git that hangs would keep the timer from ever starting the next run. */
+/** A timeout is needed, because a hanging git would keep the timer from starting the next sync. */
 const defaultTimeoutSeconds = 300;
 
-/** The notes of version 1 have texts without `[X-Files]`. */
+/** The version of the cache format. Version 1 stored unit files without `[X-Files]`. */
 const noteVersion = 2;
 
 /**
- * Applies a commit. If its units are those that a sync brought last, it only compares them with the
- * cluster, unless `reset` is set. During the hold after a restore, it waits for its end.
+ * Applies a commit. If its units are those of the last sync, it only reports the drift, unless
+ * `reset` is set. During the hold after a restore, it first waits for the hold to end.
  */
 export async function syncProject(
   context: Context,
@@ -115,7 +115,7 @@ async function follow(sync: Sync, git: Git): Promise<void> {
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
     const directory = await readDirectories(paths, tree);
-    // If a sync has brought these units without files, and they were undone, they stay undone.
+    // Units synced earlier without their files keep that text, so that an undo of them persists.
     const isUnchanged = isKnown({
       project: options.project ?? directory.project ?? '',
       hash: hashOf(requestedUnits(directory.units)),
@@ -132,7 +132,7 @@ async function follow(sync: Sync, git: Git): Promise<void> {
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || shouldReset(drift, options);
-    // Trees that the cluster has lost are sent again, also if there is nothing else to do.
+    // Re-upload trees that the cluster has lost, even if there is nothing to apply.
     if (!isDue) await storeWithTrees(senderOf(sync), change.trees, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
@@ -166,7 +166,7 @@ async function readDrift(
   return driftOf(plan, isUndo);
 }
 
-/** A reset without a drift would give a rollout that is not done a new revision in each run. */
+/** --reset applies only with drift, or each sync would supersede an unfinished rollout. */
 function shouldReset(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
   return reset && (drift?.cause === 'by-hand' || (drift?.cause === 'left' && prune));
 }
@@ -186,7 +186,7 @@ async function apply(
     printRefusals(terminal, planned);
     throw new OperationError('nothing was changed');
   }
-  // Also without changes, the cluster has to note the hash: these units may be undone later.
+  // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
   const sender = { ...senderOf(sync), missing: planned.missing };
   await storeWithTrees(sender, change.trees, store).catch((error: unknown) =>
@@ -196,9 +196,9 @@ async function apply(
 }
 
 interface Outcome {
-  /** null: nothing was applied. */
+  /** The applied plan, or null if nothing was applied. */
   readonly plan: LocatedPlan | null;
-  /** As it was before this run. null also if the commit has new units. */
+  /** The drift before this sync. Null if there was none, or if the commit has new units. */
   readonly drift: Drift | null;
 }
 
@@ -241,7 +241,7 @@ async function report(
     );
 }
 
-/** A sync does not wait for its rollout, so the runs after it say if that has failed. */
+/** Reports a stuck rollout. A sync does not wait for its rollout, so later syncs do this. */
 async function printStuck(
   { terminal, client, programName }: Sync,
   rollout: RolloutBody,

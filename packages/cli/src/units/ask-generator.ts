@@ -11,9 +11,9 @@ import {
 } from '@muster/core';
 
 /**
- * Asks podman's generator on this machine about Quadlet files, once for each text.
- * @param texts - unit → text
- * @returns unit → why it is refused; nothing if there is no generator
+ * Validates Quadlet files with the local podman generator, once for each distinct text.
+ * @param texts - pairs of unit name and text
+ * @returns the error for each rejected unit; empty if there is no generator
  */
 export function askGenerator(texts: Iterable<readonly [string, string]>): Map<string, string> {
   const refusals = new Map<string, string>();
@@ -27,7 +27,7 @@ export function askGenerator(texts: Iterable<readonly [string, string]>): Map<st
       const refusal = refusalOf(generator, generatorInput(parseUnitFile(text), unit));
       if (refusal !== null) refusals.set(unit, refusal);
     } catch {
-      // Other checks report wrong syntax. Without temporary files, the machine checks the rest.
+      // Ignore errors: other checks report bad syntax, and the target machine validates again.
     }
   }
   return refusals;

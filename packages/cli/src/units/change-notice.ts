@@ -3,7 +3,7 @@ import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { groupsOf, nameList } from '../output/fold-names.ts';
 
-/** Says what a failed change means for the units of a request. */
+/** Prints how a failed rolling change affects the units that were just written. */
 export function printChangeNotice(
   { terminal }: Pick<Context, 'terminal'>,
   results: readonly UnitResultBody[],
@@ -31,7 +31,7 @@ export function printChangeNotice(
   }
 }
 
-/** For the answer to a move or a drain. */
+/** Notes which units fall back to their last good file because of a move or drain. */
 export function printMoveNotice(
   terminal: Context['terminal'],
   { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
@@ -43,7 +43,7 @@ export function printMoveNotice(
   }
 }
 
-/** Says what follows if the failed instance is stopped, and how to go back. */
+/** Explains that stopping the failed instance resumes its rolling change, and how to go back. */
 export function stopConsequence({ name, unit, next, project }: FailedChangeBody): string {
   const back =
     project === undefined
@@ -52,7 +52,7 @@ export function stopConsequence({ name, unit, next, project }: FailedChangeBody)
   return `${unit} has failed with the change of ${name}. Stopping it lets the change go on, and ${next} is next. ${back}`;
 }
 
-/** Returns `rolling` for the wait that follows. It is absent unless musterd knows that field. */
+/** Returns the `rolling` field of a wait request. It is omitted unless musterd supports it. */
 export function rollingWait(results: readonly UnitResultBody[]): { readonly rolling?: boolean } {
   if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
   return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};

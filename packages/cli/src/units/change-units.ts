@@ -30,9 +30,9 @@ export type Choice =
   | {
       readonly type: 'request';
       readonly change: UnitChange;
-      /** true: no machine has the unit, so there is nothing to wait for. */
+      /** True if no machine has the unit, so that there is nothing to wait for. */
       readonly isUnplaced?: boolean;
-      /** true: the unit already has the requested state. fleetctl then treats it as unchanged. */
+      /** True if the unit already has the requested state. fleetctl treats it as unchanged. */
       readonly hasRequestedState?: boolean;
     }
   | { readonly type: 'inactive' }
@@ -51,7 +51,7 @@ export interface ChangePlan {
   readonly machines?: readonly string[] | null;
 }
 
-/** Runs stop, unload or restart on existing units. One that is refused does not stop the others. */
+/** Runs stop, unload or restart on existing units. A rejected unit does not block the others. */
 export async function changeUnits(context: Context, plan: ChangePlan): Promise<void> {
   const { terminal, programName } = context;
   const { verb, options, until, machines = null } = plan;
@@ -177,7 +177,7 @@ async function choose(
   return { requests, unplaced, inRequestedState, problems };
 }
 
-/** Returns a hint for templates. fleetctl prints none, and other units need none. */
+/** Returns a hint to name an instance instead of a template. Null for fleetctl or other units. */
 function hintFor(
   { name }: SelectableUnit,
   { programName }: Context,

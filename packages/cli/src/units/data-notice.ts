@@ -5,7 +5,7 @@ import { printable } from '../output/plain-text.ts';
 
 /**
  * Names the machines on which these units leave data when they are destroyed.
- * @param homes - null: they could not be read
+ * @param homes - the machines of sticky units, or null if they could not be read
  */
 export function printDataNotice(
   { terminal }: Pick<Context, 'terminal'>,

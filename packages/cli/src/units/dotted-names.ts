@@ -8,8 +8,8 @@ import { selectUnits } from './select-units.ts';
 const unitOperands = new Set(['unit', 'target', 'template']);
 
 /**
- * `build.image` is the name of a Quadlet file, but also short for `build.image.service`. Where such
- * a service or its file exists, this makes the word mean that, as it did in the first release.
+ * Rewrites ambiguous operands. `build.image` names a Quadlet file, but is also short for
+ * `build.image.service`. If that service or its file exists, it wins, as in the first release.
  */
 export async function preferDottedServices({ connect }: Context, command: Command): Promise<void> {
   let units: Promise<readonly { readonly name: string }[]> | undefined;

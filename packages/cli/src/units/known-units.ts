@@ -5,7 +5,7 @@ import type { UnitBody } from '@muster/protocol';
 import { expandRanges } from '../args/expand-ranges.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
 
-/** For more names than this, one list of all units is faster. */
+/** Up to this many units are fetched one by one. For more, listing all units is faster. */
 const maxPointReads = 10;
 
 /**
@@ -22,13 +22,13 @@ export async function knownUnits(
   return units.filter((unit) => unit !== null);
 }
 
-/** What the verbs that select units need to know of one. */
+/** The fields of a unit that verbs such as `stop` and `status` need after selecting it. */
 export type SelectableUnit = Pick<
   UnitBody,
   'name' | 'desiredState' | 'isGlobal' | 'machines' | 'keptOn'
 >;
 
-/** Like `knownUnits`, and adds the units that machines keep since a restore without a record. */
+/** Like `knownUnits`, but also returns units kept since a restore that have no record in etcd. */
 export async function knownOrKeptUnits(
   client: ApiClient,
   args: readonly string[],

@@ -18,7 +18,7 @@ interface Plan {
   readonly signal: AbortSignal;
 }
 
-/** @throws {OperationError} at the end, if a machine that has one of the units could not be read */
+/** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
 export async function showMergedJournal(
   context: Context,
   client: ApiClient,
@@ -27,7 +27,7 @@ export async function showMergedJournal(
   const { terminal } = context;
   const { request, format } = plan;
   const hostOf = hostFinder(context, client);
-  // Each machine sends its own last lines. They are counted here, where they cost no server memory.
+  // Each machine sends its last N lines. The client trims the merged list to save server memory.
   let limit = request.lines;
   let isComplete = true;
   const texts: string[] = [];
@@ -51,7 +51,7 @@ export async function showMergedJournal(
   if (!isComplete && request.follow !== true) throw new OperationError('the journal is incomplete');
 }
 
-/** When a followed journal breaks off, this asks for what comes after the lines that have arrived. */
+/** Streams the merged journal. With --follow, it reconnects and resumes after the last line. */
 async function* resumedLines(
   { terminal }: Context,
   client: ApiClient,
@@ -91,7 +91,7 @@ function notePosition(positions: Map<string, JournalPosition>, line: JournalLine
   if (position !== undefined) positions.set(line.machine, positionAfter(position, line));
 }
 
-/** A journal has host names also in a pipe. They are read once more for each machine without one. */
+/** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */
 function hostFinder({ environment }: Context, client: ApiClient): (id: string) => Promise<string> {
   const seen = new Set<string>();
   return async (id) => {

@@ -1,10 +1,10 @@
 import { lastOption, optionValues, splitFiles, unquote } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 
-/** These values of `Network=` are modes, or the default network, in which nobody has a name. */
+/** Values of `Network=` that are modes or the default network, without container DNS names. */
 const modes = /^(?:bridge|container|default|host|none|ns|pasta|podman|private|slirp4netns)$/;
 
-/** Returns the networks in which a container or pod finds others, but only those of its machine. */
+/** Returns a container's or pod's named networks that only reach peers on the same machine. */
 export function sharedNetworks(file: UnitFile): string[] {
   const { embedded } = splitFiles(file);
   const names = ['Container', 'Pod']

@@ -9,15 +9,15 @@ export function ownUnits(): ReadonlySet<string> {
   try {
     return unitsOf(readFileSync('/proc/self/cgroup', 'utf8'));
   } catch {
-    // Without control groups there is no systemd that could wait for this process.
+    // Without cgroups there is no systemd unit that could be waiting for this process.
     return new Set();
   }
 }
 
-/** @param text - the contents of /proc/PID/cgroup, with lines such as `ID:CONTROLLERS:PATH` */
+/** Extracts unit names from /proc/PID/cgroup, whose lines are `ID:CONTROLLERS:PATH`. */
 export function unitsOf(text: string): ReadonlySet<string> {
   const parts = text.split('\n').flatMap((line) => line.split(':').slice(2).join(':').split('/'));
-  // systemd adds a `_` to names that the kernel could confuse with its own files.
+  // systemd escapes cgroup names with a leading `_` if they could clash with kernel files.
   const names = parts.map((part) => part.replace(/^_/, ''));
   return new Set(names.filter((name) => isUnitType(parseUnitName(name).type)));
 }

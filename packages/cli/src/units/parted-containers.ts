@@ -10,10 +10,10 @@ import {
 import { sharedNetworks } from './networks.ts';
 
 /**
- * Warns of containers and pods that share a network, and that nothing keeps on one machine. Instances
- * of one template are not expected to look for each other, and a global unit is everywhere.
- * @param texts - unit → text, of all units that are checked together
- * @returns unit → its warnings
+ * Warns of containers and pods that share a network but may be placed on different machines.
+ * Instances of one template are assumed not to talk to each other, and global units are skipped.
+ * @param texts - the text of each unit that is checked, by name
+ * @returns the warnings, by unit name
  */
 export function partedContainers(texts: ReadonlyMap<string, string>): Map<string, string[]> {
   const warnings = new Map<string, string[]>();
@@ -55,11 +55,11 @@ export function partedContainers(texts: ReadonlyMap<string, string>): Map<string
   return warnings;
 }
 
-/** Disjoint sets of units. An instance counts as its template. */
+/** A union-find structure of units that share a machine. An instance counts as its template. */
 class Groups {
   readonly #parents = new Map<string, string>();
 
-  /** Returns the name that stands for the unit's set. */
+  /** Returns the representative of the unit's set. */
   of(unit: string): string {
     const path: string[] = [];
     let root = templateOf(unit) ?? unit;

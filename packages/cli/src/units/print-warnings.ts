@@ -1,7 +1,7 @@
 import type { UnitResultBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 
-/** Prints what musterd has to say about the units of a request. */
+/** Prints the warnings that musterd returned for each unit. */
 export function printWarnings(
   { terminal }: Context,
   units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[],

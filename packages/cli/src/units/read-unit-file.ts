@@ -25,7 +25,7 @@ export function readUnitFile(file: string): string {
   const text = readText(file);
   if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
   const own = parse(text);
-  // The check of the text reports this error.
+  // A syntax error is reported later, when the text is validated.
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
     ...placeholdersFor(file, text, own.options),

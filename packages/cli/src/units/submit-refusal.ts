@@ -13,10 +13,7 @@ type Problem = ApiError['units'][number];
 /** The messages about units that the API refused, and whether the other units can still be sent. */
 export interface Refusal {
   readonly lines: readonly string[];
-  /**
-   * The units that keep their stored content while the others are sent again; null: nothing is
-   * sent.
-   */
+  /** The units to resend without their file, keeping the stored one. Null means do not retry. */
   readonly kept: ReadonlySet<string> | null;
 }
 
@@ -46,7 +43,7 @@ export function describeRefusal(
       ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
       : hint;
   });
-  // A mistake in a template is also one of each instance.
+  // Deduplicate, because each instance reports the errors of its template.
   return { lines: [...new Set(lines)], kept: null };
 }
 
@@ -65,7 +62,7 @@ function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined
   return place.line === null ? place.path : `${place.path}:${place.line}`;
 }
 
-/** The file may have changed since it was sent. The message then only lacks its line. */
+/** Rereads a file to find an error's line. Returns null if it has become unreadable or invalid. */
 function textIfValid(path: string): string | null {
   try {
     const text = decodeText(readLimited(path));

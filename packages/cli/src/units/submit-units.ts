@@ -36,9 +36,9 @@ export interface Submission {
   readonly replace: boolean;
   /** Running instances get the new content one after the other. */
   readonly rolling?: boolean;
-  /** null: new units become inactive, and existing ones keep their state. */
+  /** If null, new units become inactive, and existing ones keep their state. */
   readonly desiredState: 'loaded' | 'launched' | null;
-  /** The option -o. */
+  /** The output format that was chosen with -o. */
   readonly output?: string;
 }
 
@@ -74,7 +74,7 @@ export async function submitUnits(
   };
 }
 
-/** Sends the trees that the requests name, and then the requests. */
+/** Uploads the trees that the requests refer to, and then writes the units. */
 async function writeUnits(
   { terminal, connect }: Context,
   { output = 'text' }: Submission,
@@ -83,17 +83,17 @@ async function writeUnits(
 ): ReturnType<ApiClient['writeUnits']> {
   const client = connect();
   if (read.size === 0) return client.writeUnits(requests);
-  // fleetctl leaves out the files that differ from the stored ones.
+  // Upload only trees still in use, because fleetctl drops files that differ from stored ones.
   const named = new Set(requests.flatMap(({ file = '' }) => treesNamedIn(file)));
   const trees = new Map([...read].filter(([digest]) => named.has(digest)));
-  // Units that would be refused are refused before their files travel.
+  // Do a dry run first, so that invalid units are rejected before their files are uploaded.
   const unsent = await (await loadSending()).unsentTrees(client, trees);
   if (unsent.length > 0) await client.planUnits({ units: requests, destroy: [] });
   const sender = { terminal, client, isText: output === 'text' };
   return storeWithTrees(sender, trees, () => client.writeUnits(requests));
 }
 
-/** The API's answer to a request that was made from unit files and names. */
+/** The API's response to a request that was built from unit files and names. */
 export interface Sent<T> {
   readonly answer: T;
   /** The names of units that are not started, such as the template of an instance. */
@@ -167,7 +167,7 @@ function readSources(
   return sources;
 }
 
-/** A unit that is launched already stays so, because `start` must not stop anything. */
+/** Returns the units that `start` should only load. Launched ones are excluded, to keep running. */
 async function findLoadedOnly(
   client: ApiClient,
   sources: readonly UnitSource[],

@@ -2,8 +2,8 @@ import path from 'node:path';
 import { parseUnitName } from '@muster/core';
 
 /**
- * Returns what to type for an instance of a template.
- * @param file - a unit's name or the path of its file; the path leads to the template
+ * Returns the shortest command-line argument for an instance of a template.
+ * @param file - a unit's name, or the path of the template's file
  * @param instance - the name of the instance; '' for the template itself
  */
 export function typedName(file: string, instance: string): string {

@@ -25,21 +25,21 @@ export interface UnitSource {
   /** The unit file; null if the unit has to exist in the cluster already. */
   readonly path: string | null;
   /**
-   * For an instance without a file, its template; the template's path is null if it has no file
-   * either. null for all other units.
+   * The template of an instance that has no file, and null for all other units. `path` is null if
+   * the template has no file either.
    */
   readonly template: { readonly name: string; readonly path: string | null } | null;
   /**
-   * true: the unit is stored, but not started. This is so for a template that an instance needs,
-   * and for a unit that is inactive in its directory.
+   * Whether the unit is stored but not started. This applies to a template that an instance needs,
+   * and to a unit that is inactive in its directory.
    */
   readonly isStoredOnly: boolean;
-  /** For a unit of a directory: its content with drop-ins, and its state there. */
+  /** Set for a unit from a directory: its content merged with drop-ins, and its desired state. */
   readonly merged?: DirectoryUnit;
 }
 
 export interface FoundSources {
-  /** Each unit once. */
+  /** The units, without duplicates. */
   readonly sources: readonly UnitSource[];
   /** The problems in the directories. Units that could not be read are not in `sources`. */
   readonly problems: readonly DirectoryProblem[];
@@ -120,14 +120,14 @@ function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
   return [...found.values()];
 }
 
-/** Makes one source of two for the same unit. */
+/** Merges two sources that name the same unit. */
 function combine(first: UnitSource, second: UnitSource): UnitSource {
   refuseTwoFiles(first, second);
   const [one, other] = second.merged === undefined ? [first, second] : [second, first];
   // A unit that the command line names has precedence over the same unit as a mere dependency.
   if (one.merged === undefined) return one.isStoredOnly && !other.isStoredOnly ? other : one;
   if (other.merged !== undefined || other.isStoredOnly) return one;
-  // It keeps the drop-ins of its directory, but is started whatever that says.
+  // A unit also named explicitly keeps its directory's drop-ins, but is always launched.
   return { ...one, isStoredOnly: false, merged: { ...one.merged, desiredState: 'launched' } };
 }
 
@@ -137,7 +137,7 @@ function refuseTwoFiles(known: UnitSource, { name, path: file }: UnitSource): vo
   throw new UsageError(`${before} and ${file} are both the unit ${name}`);
 }
 
-/** Leaves out volumes and networks, which `shop/*` names together with their containers. */
+/** Drops Quadlet volume and network files, which a shell glob such as `shop/*` also matches. */
 function withoutParts(args: readonly string[]): string[] {
   for (const argument of args) {
     const unsupported = unsupportedQuadlet(argument);
@@ -151,7 +151,7 @@ function withoutParts(args: readonly string[]): string[] {
   );
 }
 
-/** Returns the path of a file. For the name of a service, that may be a Quadlet file. */
+/** Finds a unit's file in a directory, or null. For a service, this may be a Quadlet file. */
 function findFile(directory: string, name: string): string | null {
   const others = quadletUnitTypes.flatMap((type) => quadletFileName(name, type) ?? []);
   const [file = null, second] = [name, ...others]
@@ -161,7 +161,7 @@ function findFile(directory: string, name: string): string | null {
   throw new UsageError(`${file} and ${second} are both the unit ${name}`);
 }
 
-/** Returns the argument itself if it is a directory. */
+/** Resolves an argument to a unit source, or returns it unchanged if it is a directory. */
 function sourceOrDirectory(argument: string): UnitSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
@@ -200,7 +200,7 @@ function refuseMisnamed(argument: string): void {
   );
 }
 
-/** Templates come first. */
+/** Converts the units of a directory to sources, with templates first. */
 function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitSource[] {
   const isTemplate = ({ name }: DirectoryUnit): boolean => parseUnitName(name).isTemplate;
   return [...units.filter(isTemplate), ...units.filter((unit) => !isTemplate(unit))].map(

@@ -29,7 +29,7 @@ interface KnownOthers {
   readonly systemdFindings?: readonly SystemdFinding[] | undefined;
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
-  /** As from `partedContainers`. */
+  /** Warnings that containers on a shared network may be placed on different machines. */
   readonly networkWarnings?: readonly string[] | undefined;
   readonly findUnit?: (name: string) => KnownUnit | null;
 }
@@ -99,7 +99,7 @@ export function verifyUnit(
  * that word in its value is preferred.
  */
 export function lineOf(message: string, options: readonly Located[]): number | null {
-  // A drop-in can override an option with a value that begins with the same word.
+  // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
   const quoted = options
     .filter(({ name, value }) => message.startsWith(`${name}=${value} `))
     .sort((a, b) => a.value.length - b.value.length)

@@ -13,10 +13,10 @@ export interface WaitPlan {
   readonly machines?: readonly string[] | null;
   /** Units that already were as requested. If such a unit has run to its end, a note says so. */
   readonly unchanged?: ReadonlySet<string>;
-  /** As in `WaitRequest`. */
+  /** Whether the units are part of a rolling change. It is passed on in the `WaitRequest`. */
   readonly rolling?: boolean;
   readonly afterRevision: number;
-  /** null: no limit. */
+  /** The timeout in ms, or null to wait forever. */
   readonly limitMs: number | null;
 }
 
@@ -51,7 +51,7 @@ export async function waitForUnits(
     let hasShownRun = false;
     for await (const line of client.wait(request, signal)) {
       showLine(line, plan, { ...output, state });
-      // The instances of one change fail for the same reason, so one journal is enough.
+      // Show only the first failure's journal, as instances usually fail for the same reason.
       if (line.type !== 'failed' || hasShownRun) continue;
       const { unit, machine, invocationId } = line;
       if (machine === null || invocationId === undefined) continue;

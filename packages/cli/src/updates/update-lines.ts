@@ -120,7 +120,7 @@ function groupState(
 }
 
 function stateCell({ state, problem, task }: MachineUpdate): Cell {
-  // All that is known is that the machine needs no reboot. It may never have had an update.
+  // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };
   return task === 'reboot' && state !== 'waiting' ? { text: state, colour: 'yellow' } : state;

@@ -8,14 +8,14 @@ import type { MachineUpdate } from './update-lines.ts';
 
 interface Waiting {
   readonly begun: readonly RebootBegunBody[];
-  /** The user's limit, in seconds. */
+  /** The value of --timeout, in seconds. */
   readonly timeout: number | undefined;
   readonly terminal: Terminal;
-  /** Nothing is printed. */
+  /** Whether progress output is suppressed. */
   readonly isQuiet: boolean;
 }
 
-/** The musterd that is asked, or the only etcd, may be on a machine that reboots. */
+/** Tolerate a long outage, because the contacted musterd or the only etcd may be rebooting. */
 const patienceMs = 15 * 60_000;
 
 /**
@@ -36,7 +36,7 @@ export async function waitForReboots(
     terminal,
     patienceMs,
     ask: () => client.updates(revision),
-    // An answer is slow while a member of etcd is down, which says nothing about the load.
+    // Use a fixed pause, because slow responses here come from a rebooting etcd, not from load.
     pauseMs: () => 500,
     isOver: (updates) => {
       progress.show(updates);
@@ -61,7 +61,7 @@ class Progress {
     this.#waiting = waiting;
   }
 
-  /** @throws {OperationError} if a reboot will not end well by itself */
+  /** Prints each machine's progress. @throws {OperationError} if a reboot fails or is canceled */
   show(body: UpdatesBody): void {
     const nameOf = hostnamesOf(body);
     for (const { machine, bootId } of this.#waiting.begun) {
@@ -84,7 +84,7 @@ class Progress {
     }
   }
 
-  /** A new reason for the same state is printed only now and then. */
+  /** Prints a new state at once, but rate-limits changed details within the same state. */
   #print({ machine, state }: Pick<MachineUpdate, 'machine' | 'state'>, line: string): void {
     const [last, at] = [this.#shown.get(machine), performance.now()];
     if (last?.state === state && (last.line === line || at - last.at < messageIntervalMs)) return;

@@ -2,15 +2,15 @@ import type { UnitRequest } from '@muster/protocol';
 import { refusal } from './refusal.ts';
 
 /*
- * All that the page can ask of musterd. A new route of the API is closed until it is listed here.
- * Even a page that an attacker has taken over cannot bring a program into the cluster.
+ * The allowlist of API calls that the web page may make. A new route is denied until it is listed
+ * here, so that even a compromised page cannot bring a program into the cluster.
  */
 
 interface AllowedRead {
   readonly path: RegExp;
-  /** The answer may take long or never end. */
+  /** The response may be slow or endless. */
   readonly isStream?: true;
-  /** The answer can contain secrets, and is not for readers. */
+  /** The response can contain secrets, so it is denied to the `reader` role. */
   readonly isSensitive?: true;
 }
 
@@ -32,7 +32,7 @@ export function allowedRead(path: string): AllowedRead | null {
   return reads.find((read) => read.path.test(path)) ?? null;
 }
 
-/** Builds a request from the fields that the page may set. @throws {ApiError} for any other */
+/** Validates a write from the page. @throws {ApiError} unless it only starts, stops or restarts */
 export function allowedWrite(body: unknown): UnitRequest {
   const { units, ...otherParts } = fieldsOf(body);
   const only: unknown = Array.isArray(units) && units.length === 1 ? units[0] : null;

@@ -15,9 +15,11 @@ interface Site {
   readonly client: ApiClient;
   readonly files: ReadonlyMap<string, PageFile>;
   readonly guard: Guard;
-  /** null: no token is needed, because a proxy decides who may look. */
+  /** Null behind a reverse proxy, which does the authentication, so that no token is needed. */
   readonly links: Links | null;
-  /** `canInspect`: unit files and journals may be read. musterd keeps a deployer to its `project`. */
+  /**
+   * `canInspect` allows reading unit files and journals. musterd limits a deployer to `project`.
+   */
   readonly rights: {
     readonly canWrite: boolean;
     readonly canInspect: boolean;
@@ -27,7 +29,7 @@ interface Site {
 
 const maxBodyBytes = 4096;
 
-/** Answers one request of a browser. Never throws. */
+/** Handles one HTTP request from a browser. It never throws. */
 export async function answerRequest(
   site: Site,
   req: IncomingMessage,
@@ -88,7 +90,7 @@ function exchange(links: Links, body: unknown): { token: string } {
 
 async function write(client: ApiClient, body: unknown): Promise<object> {
   const request = allowedWrite(body);
-  // musterd would create a missing instance, and its name can end up in a command line.
+  // Require an existing unit: musterd would create an instance, whose name can reach a command.
   if ((await client.unit(request.name))?.name !== request.name) {
     throw refusal(403, 'this unit does not exist, and the page cannot create units');
   }
@@ -97,12 +99,12 @@ async function write(client: ApiClient, body: unknown): Promise<object> {
 
 async function passOn(answer: IncomingMessage, res: ServerResponse): Promise<void> {
   const { 'content-type': type = '', 'content-encoding': encoding } = answer.headers;
-  // A journal comes from any machine of the cluster, which must not be able to serve a script here.
+  // Restrict the content type, so that a compromised machine cannot serve a script as a journal.
   const safeType = /^(?:application\/json|text\/event-stream)/.exec(type)?.[0] ?? 'text/plain';
   res.writeHead(answer.statusCode ?? 502, {
     'Content-Type': `${safeType}; charset=utf-8`,
     ...(encoding === undefined ? {} : { 'Content-Encoding': encoding }),
-    // Without this, nginx holds events and log lines back.
+    // Disables nginx's buffering, which would delay events and log lines.
     'X-Accel-Buffering': 'no',
   });
   res.flushHeaders();
@@ -111,7 +113,7 @@ async function passOn(answer: IncomingMessage, res: ServerResponse): Promise<voi
 
 async function readJson(req: IncomingMessage): Promise<unknown> {
   const { 'content-type': type = '', 'content-length': length = Infinity } = req.headers;
-  // A form of another site cannot send this type.
+  // Requiring JSON prevents CSRF, because a cross-site form cannot send this content type.
   if (!/^application\/json\s*(?:;|$)/i.test(type))
     throw refusal(415, 'the body must be application/json');
   if (Number(length) > maxBodyBytes)

@@ -3,10 +3,10 @@ import type { Socket } from 'node:net';
 import { peerUser } from './peer-user.ts';
 import { refusal } from './refusal.ts';
 
-/** Sees every request first. @throws {ApiError} to refuse it */
+/** An access check that runs before each request is handled. @throws {ApiError} to reject it */
 export type Guard = (req: IncomingMessage, path: string) => Promise<void>;
 
-/** Sent with every answer. With this policy a browser refuses to turn any text into code. */
+/** Security headers for every response. The CSP keeps the browser from running injected text. */
 export const safetyHeaders = {
   'Content-Security-Policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -38,7 +38,7 @@ export function personalGuard(users: ReadonlySet<number>): Guard {
   };
 }
 
-/** The proxy decides who may look. Other sites may link to the page, but not read through it. */
+/** The guard behind a reverse proxy. Other sites may link to the page, but not call its API. */
 export const teamGuard: Guard = async (req, path) => {
   if (path !== '/' || req.headers['sec-fetch-mode'] !== 'navigate') refuseOtherSites(req);
 };

@@ -3,12 +3,12 @@ import { createHash, randomBytes } from 'node:crypto';
 const linkLifeMs = 5 * 60_000;
 
 /**
- * The links that were printed, and the tokens that browsers got for them. Only hashes are compared,
- * so that the duration of a comparison says nothing about a secret.
+ * Tracks one-time login links, and the session tokens that browsers got for them. Only hashes are
+ * compared, which prevents timing attacks.
  */
 export class Links {
   readonly #now: () => number;
-  /** hash → when the link expires */
+  /** The expiry time of each unused link, keyed by its hash. */
   readonly #links = new Map<string, number>();
   readonly #tokens = new Set<string>();
 
@@ -22,7 +22,7 @@ export class Links {
     return link;
   }
 
-  /** Uses a link up. @returns a token; null: the link is unknown, used or too old */
+  /** Redeems a link for a session token. Returns null if it is unknown, used or expired. */
   exchange(link: string): string | null {
     const expires = this.#links.get(hashOf(link));
     this.#links.delete(hashOf(link));

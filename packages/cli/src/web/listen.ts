@@ -6,7 +6,7 @@ import { dirname } from 'node:path';
 import { OperationError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 
-/** @param port - 0: any free one @returns the port in use */
+/** Listens on 127.0.0.1, and returns the bound port. Port 0 picks any free one. */
 export async function listenOnPort(server: Server, port: number): Promise<number> {
   try {
     await once(server.listen(port, '127.0.0.1'), 'listening');
@@ -20,7 +20,7 @@ export async function listenOnPort(server: Server, port: number): Promise<number
   return typeof address === 'object' && address !== null ? address.port : port;
 }
 
-/** Only the user and the group of this process can connect to the socket. */
+/** Listens on a unix socket that only this process's user and group can connect to. */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   const mask = process.umask(0o117);
   try {

@@ -12,9 +12,9 @@ export function trustedUsers({ SUDO_UID: sudo = '' }: Context['environment']): R
   return new Set([0, process.getuid?.() ?? 0, ...(/^\d+$/.test(sudo) ? [Number(sudo)] : [])]);
 }
 
-/** Returns the id of the user at the other end of a connection to 127.0.0.1; null: not found. */
+/** Returns the uid of the client of a loopback connection, or null if it is not found. */
 export async function peerUser(connection: Connection): Promise<number | null> {
-  // Linux can skip a row while other sockets close, so each table gets a second look.
+  // Read each table twice, because Linux can skip a row while other sockets close.
   for (const name of ['tcp', 'tcp6', 'tcp', 'tcp6']) {
     const user = findPeerUser(
       await readFile(`/proc/net/${name}`, 'utf8').catch(() => ''),
@@ -34,14 +34,14 @@ export function findPeerUser(
   const ours = spellings('127.0.0.1', localPort);
   for (const row of table.split('\n')) {
     const [, from = '', to = '', state, , , , user, , inode] = row.trim().split(/\s+/);
-    // A socket that its owner has closed is listed as root's, so it must not count.
+    // Ignore closed sockets, which the kernel lists as owned by root.
     const isOpen = state === established && inode !== '0';
     if (isOpen && theirs.includes(from) && ours.includes(to)) return Number(user);
   }
   return null;
 }
 
-/** Writes an IPv4 address with its port as each of the two tables does. */
+/** Formats an IPv4 address and port as they appear in /proc/net/tcp and /proc/net/tcp6. */
 function spellings(address: string, port: number): string[] {
   const bytes = address.split('.').map(Number);
   const plain = `${word(bytes)}:${port.toString(16).padStart(4, '0')}`;

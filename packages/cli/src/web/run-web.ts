@@ -13,7 +13,7 @@ import { trustedUsers } from './peer-user.ts';
 export interface WebOptions {
   readonly readOnly?: boolean;
   readonly port?: number;
-  /** The path of a unix socket. */
+  /** The path of a unix socket to listen on instead of a port. */
   readonly listen?: string;
 }
 
@@ -52,7 +52,7 @@ export async function runWeb(
       process.stdin.on('data', (typed) => {
         if (typed.includes('\n')) printLink();
       });
-      // Under nohup(1), standard input cannot be read. The page is served all the same.
+      // Ignore read errors on standard input, which occur under nohup(1).
       process.stdin.on('error', () => {});
     }
     if (!signal.aborted) await once(signal, 'abort');

@@ -13,15 +13,15 @@ import type {
 import type { Answers } from '../model/cluster.ts';
 import { ask, hasStatus } from './calls.ts';
 
-/** The progress of each drain takes a request. Further drains are shown without it. */
+/** The most drains whose progress is fetched, because each one costs a request. */
 const maxDrains = 8;
 
-/** The list of updates has a row for each machine, so it is not read for every change. */
+/** How long the list of OS updates is cached. It is large, with one row per machine. */
 const updatesMaxAgeMs = { busy: 1500, atRest: 30_000 };
 
 const othersMaxAgeMs = 15_000;
 
-/** Reads all that the page needs. Of the long lists it asks only for what has changed. */
+/** Fetches all API data that the page shows. Long lists are fetched incrementally. */
 export class AnswerReader {
   readonly #machines = new ListCopy<MachineBody>(rowKeys.machines);
   readonly #units = new ListCopy<UnitBody>(rowKeys.units);
@@ -31,7 +31,7 @@ export class AnswerReader {
   #others: Pick<Answers, 'units' | 'machines'> = { units: [], machines: [] };
   #othersDueAt = 0;
 
-  /** The oldest revision among the last answers, except that of the updates. */
+  /** The oldest etcd revision among the last responses, not counting the list of OS updates. */
   revision = 0;
 
   get updatesRevision(): number {
@@ -43,9 +43,9 @@ export class AnswerReader {
   }
 
   /**
-   * @param revision - the answers are at least as new as this
-   * @param isOnlyStates - no event has said that units or machines have changed. musterd then need
-   *   not go through these two lists.
+   * @param revision - the responses must be at least this new
+   * @param isOnlyStates - true if only unit states have changed, so that the lists of units and
+   *   machines need not be fetched again
    */
   async read(revision: number, isOnlyStates: boolean): Promise<Answers> {
     const query = `?afterRevision=${revision}`;
@@ -97,7 +97,7 @@ export class AnswerReader {
       throw error;
     }
     const isBusy = this.#updates.machines.some(({ task }) => task === 'reboot');
-    // An event may have expired the answer while it was on its way.
+    // Take the minimum, because an event may have invalidated the cache during the request.
     this.#updatesDueAt = Math.min(
       this.#updatesDueAt,
       performance.now() + updatesMaxAgeMs[isBusy ? 'busy' : 'atRest'],
@@ -115,7 +115,7 @@ function readDrains(machines: readonly MachineBody[]): Promise<DrainBody[]> {
   );
 }
 
-/** Reads a route that an older musterd does not have. */
+/** Fetches a path, and returns `otherwise` if an older musterd responds with 404. */
 async function askIfKnown<T>(path: string, otherwise: T): Promise<T> {
   try {
     return await ask<T>(path);

@@ -6,14 +6,14 @@ import { sleep } from './waiting.ts';
 
 export interface Rights {
   readonly canWrite: boolean;
-  /** Unit files and journals may be read. */
+  /** Whether the user may read unit files and journals. */
   readonly canInspect: boolean;
   /** A deployer has these rights only for the units of this project. */
   readonly project?: string;
 }
 
 export class CallError extends Error {
-  /** 0: there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly body: ErrorBody['error'];
 
@@ -32,7 +32,7 @@ export const messageOf = (error: unknown): string =>
 
 export const unitPath = (name: string): string => `v1/units/${encodeURIComponent(name)}`;
 
-/** A little longer than musterctl waits for musterd, whose error says more. */
+/** The request timeout. It exceeds musterctl's own, whose error message is more helpful. */
 const answerMs = 35_000;
 
 async function call(path: string, signal: AbortSignal, body?: object): Promise<Response> {
@@ -49,7 +49,7 @@ async function call(path: string, signal: AbortSignal, body?: object): Promise<R
     throw new CallError(0, { code: 'unreachable', message: 'musterctl web does not answer' });
   });
   if (response.ok) return response;
-  // A proxy has error pages of its own.
+  // The body may not be JSON, because a reverse proxy sends its own error pages.
   const { error }: Partial<ErrorBody> = await response.json().catch(() => ({}));
   throw new CallError(
     response.status,
@@ -63,8 +63,8 @@ export async function ask<T>(path: string, body?: object): Promise<T> {
 }
 
 /**
- * Yields no lines when the answer begins, and then the lines of each piece that arrives.
- * @param limit - the rest of a longer line is dropped
+ * Streams a response as batches of lines. An empty first batch signals that it has begun.
+ * @param limit - longer lines are truncated to this length
  */
 export async function* readLines(
   path: string,
@@ -83,7 +83,7 @@ export async function* readLines(
         .map((line) => line.slice(0, limit));
       rest = lines.pop() ?? '';
       yield lines;
-      // Pieces that have arrived already would otherwise be read in one long task.
+      // Yield to the browser, or buffered chunks would be processed in one long task.
       await sleep(0, signal);
     }
   } finally {
@@ -91,7 +91,7 @@ export async function* readLines(
   }
 }
 
-/** Takes a link out of the address, and exchanges it for a token. @throws {CallError} */
+/** Exchanges a login link in the URL for a token, and returns the rights. @throws {CallError} */
 export async function openSession(): Promise<Rights> {
   const link = /^#link=(.*)/.exec(location.hash)?.[1];
   if (link !== undefined) {

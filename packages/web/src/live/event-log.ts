@@ -9,24 +9,24 @@ import { sleep } from './waiting.ts';
 const pageRevisions = 1500;
 export const maxEntries = 50_000;
 const retryMs = 5000;
-/** Events that arrive this soon after connecting can be from the history. */
+/** Events that arrive this soon after connecting may be old, so they get no arrival time. */
 const catchUpMs = 2000;
 
-/** The events that this tab has read: all from some revision up to now. */
+/** The events that this tab has loaded, without gaps from some revision up to now. */
 export class EventLog {
-  /** Oldest first. Each change makes a new array. */
+  /** The events, oldest first. The array is replaced on each change, never mutated. */
   entries: readonly Entry[] = [];
   isFollowing = false;
   isReading = false;
-  /** Why earlier events could not be read. */
+  /** The error from loading earlier events, if any. */
   problem: string | null = null;
-  /** All events after this revision were read. 0: etcd has no earlier ones. */
+  /** All events after this revision are loaded. It is 0 once etcd has no earlier ones. */
   #floor: number;
   #position: string;
   readonly #openedAt: number;
   readonly #onChange: (events: readonly EventBody[]) => void;
 
-  /** @param onChange - gets the events that the stream has brought, if any */
+  /** @param onChange - is called on each change, with the newly streamed events, if any */
   constructor(revision: number, onChange: (events: readonly EventBody[]) => void) {
     this.#openedAt = revision;
     this.#floor = Math.max(0, revision - pageRevisions);
@@ -61,7 +61,7 @@ export class EventLog {
         }
       } catch (error) {
         if (hasStatus(error, 410) && this.#position !== '0') {
-          // etcd has compacted its history. Begin anew with what it has, so that no gap is hidden.
+          // etcd has compacted past our position. Reload from its oldest event, to avoid a gap.
           this.entries = [];
           this.#floor = 0;
           this.#position = '0';
@@ -74,7 +74,7 @@ export class EventLog {
     }
   }
 
-  /** Reads one more page of the history, or as many as it takes to get back to a time. */
+  /** Loads one more page of history, or as many as it takes to reach the time `until`. */
   async readEarlier(until = Infinity): Promise<void> {
     const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEntries;
     if (this.isReading || !canGoOn()) return;

@@ -8,7 +8,7 @@ export interface JournalSource {
   readonly machine: string;
 }
 
-/** @param query - further parameters of the route */
+/** Streams a unit's journal from one machine. `query` has additional URL parameters. */
 export async function* readJournal(
   { unit, machine }: JournalSource,
   query: string,
@@ -22,8 +22,8 @@ export async function* readJournal(
 let queue: Promise<unknown> = Promise.resolve();
 
 /**
- * Returns the last line that the unit itself wrote; null: there is none. These requests run one after
- * the other, so that they leave connections for the lists.
+ * Returns the last journal line that the unit itself wrote, or null. These requests are serialized,
+ * so that the browser has connections left for the lists.
  */
 export function lastOwnLine(source: JournalSource, unwanted: AbortSignal): Promise<string | null> {
   const mine = queue.then(async () => {

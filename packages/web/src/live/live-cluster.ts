@@ -12,32 +12,32 @@ import { sleep, whileVisible } from './waiting.ts';
 const stateTypes = ['unit-state', 'requests-cut', 'unit-unhealthy', 'unit-healthy'];
 
 const minIntervalMs = 400;
-/** Not every change has an event, and the stream can be refused or broken. */
+/** The polling intervals. Not every change has an event, and the event stream can fail. */
 const pollMs = { following: 15_000, withoutStream: 5000, duringWork: 2000 };
 const oldAfterMs = 40_000;
-/** Events can arrive by the thousand. They are drawn together. */
+/** Redraws for events are batched over this time, because thousands can arrive at once. */
 const drawEventsMs = 250;
 
-/** Follows the cluster. An event only wakes the loop, and each pass reads what has changed. */
+/** Keeps the page's data current. Events only wake the loop, which then fetches the changes. */
 export class LiveCluster {
   rights: Rights | null = null;
-  /** The last complete picture. A failed read leaves it as it is. */
+  /** The last complete snapshot of the cluster. A failed refresh leaves it unchanged. */
   cluster: Cluster | null = null;
   log: EventLog | null = null;
-  /** Why the last pass failed; null: it did not. */
+  /** The error of the last refresh, or null if it succeeded. */
   problem: string | null = null;
-  /** This browser has no valid token. */
+  /** Whether this browser lacks a valid token. */
   isLockedOut = false;
-  /** In ms since the epoch. */
+  /** The time of the last successful refresh, in ms since the epoch. */
   answeredAt = 0;
   isOld = false;
   readonly #draw: () => void;
   #reader = new AnswerReader();
   readonly #memory = new MachineMemory();
   #wake = new AbortController();
-  /** The revision of the newest event for which no pass has begun. */
+  /** The revision of the newest event that no refresh has started to fetch yet. */
   #wanted = 0;
-  /** One of these events is about more than the state of a unit. */
+  /** Whether a pending event concerns more than unit states, so that all lists are needed. */
   #needsAllLists = false;
   #isDrawDue = false;
   #wasFollowing = false;
@@ -48,7 +48,9 @@ export class LiveCluster {
     this.#draw = draw;
   }
 
-  /** Runs as long as the page. A hidden tab goes on asking, because its title shows the verdict. */
+  /**
+   * Refreshes forever. A hidden tab keeps polling, because its title shows the cluster's health.
+   */
   async run(): Promise<void> {
     document.addEventListener('visibilitychange', () => this.#wake.abort());
     while (!this.isLockedOut) {
@@ -60,13 +62,13 @@ export class LiveCluster {
         this.problem = null;
       } catch (error) {
         this.problem = messageOf(error);
-        // After an outage the store may be a restored one, whose revisions mean other lists.
+        // Drop the cached lists, because the store may have been restored during the outage.
         this.#reader = new AnswerReader();
         this.isOld ||= Date.now() - this.answeredAt > oldAfterMs;
         this.isLockedOut = hasStatus(error, 401);
       }
       this.#draw();
-      // A musterd that takes long for the lists gets as much time again for its other work.
+      // Pause as long as the refresh took, so that a slow musterd has time for other work.
       const tookMs = performance.now() - begun;
       const restMs = Math.max(
         minIntervalMs - tookMs,
@@ -91,7 +93,7 @@ export class LiveCluster {
     this.#memory.takeAnswers(answers);
     this.cluster = buildCluster(answers, this.#memory.known);
     await sleep(0);
-    // A restored or replaced store has another history.
+    // Reopen the event log at the start, and whenever the store was restored or replaced.
     if (before?.id !== id || revision < before.revision) this.#openLog(revision);
     this.#markFresh();
     void this.#memory.search(answers).then((hasFound) => hasFound && this.#wake.abort());
@@ -102,7 +104,7 @@ export class LiveCluster {
     this.isOld = false;
     clearTimeout(this.#ageing);
     this.#ageing = setTimeout(() => {
-      // Browsers slow down the timers of a hidden tab, which may not have asked at all.
+      // A hidden tab is stale only after an error, as the browser may have throttled its polling.
       this.isOld = !document.hidden || this.problem !== null;
       this.#draw();
     }, oldAfterMs);

@@ -2,10 +2,10 @@ import type { EventBody } from '@muster/protocol';
 import type { Answers, KnownMachine } from '../model/cluster.ts';
 import { readEvents } from './read-events.ts';
 
-/** How long a machine keeps its place after the cluster has ceased to miss it. */
+/** How long a machine is still shown after the cluster has stopped listing it. */
 const keepMs = 3_600_000;
 
-/** Remembers names and metadata, so that a machine keeps its place when its record is gone. */
+/** Caches host names and metadata, so that a machine stays in place after its record is gone. */
 export class MachineMemory {
   readonly known = new Map<string, KnownMachine>();
   readonly #seenAt = new Map<string, number>();
@@ -18,7 +18,7 @@ export class MachineMemory {
     for (const [id, at] of this.#seenAt) if (now - at > keepMs) this.#forget(id);
   }
 
-  /** @returns whether the event has changed what is known */
+  /** Updates the cache from an event, and returns whether anything changed. */
   takeEvent(event: EventBody): boolean {
     const id = event.machine ?? '';
     if (event.type === 'machine-forgotten') return this.#forget(id);
@@ -29,7 +29,7 @@ export class MachineMemory {
     return true;
   }
 
-  /** Searches the history once for the end of each unknown machine. @returns whether it found one */
+  /** Looks up unknown machines once in `machine-left` events. @returns whether it found any */
   async search({ summary, updates }: Answers): Promise<boolean> {
     const missed = [
       ...summary.absent.map(({ id }) => id),
@@ -43,7 +43,7 @@ export class MachineMemory {
       for await (const { events } of readEvents('follow=false&type=machine-left'))
         ends.push(...events);
     } catch {
-      // Such a machine is shown without its metadata.
+      // If the search fails, the machines are shown without their metadata.
     }
     return (
       ends.reverse().filter((end) => unknown.includes(end.machine ?? '') && this.takeEvent(end))

@@ -1,12 +1,12 @@
 import type { ErrorBody, EventBody } from '@muster/protocol';
 import { CallError, readLines } from './calls.ts';
 
-/** musterd sends a keep-alive every 15 s. */
+/** The stream is aborted after this long without data. musterd sends a keep-alive every 15 s. */
 const silenceMs = 40_000;
 
 /**
  * Reads server-sent events with `fetch`, because an EventSource cannot send the token.
- * @returns for each piece its events, and the id after which to continue, if it had one
+ * @returns batches of events, each with the id to resume from, if the batch had one
  */
 export async function* readEvents(
   query: string,

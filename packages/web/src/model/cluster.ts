@@ -13,14 +13,14 @@ import { judge, worse } from './status.ts';
 import type { Status } from './status.ts';
 import { naturally } from './text.ts';
 
-/** The last known details of a machine, from the list or from the event of its end. */
+/** The last known details of a machine, from the machine list or its `machine-left` event. */
 export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
 
-/** The answers of the API from which the page is made. */
+/** The API responses from which the page is built. */
 export interface Answers
   extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
-  /** null: musterd is too old to say what is wrong. */
+  /** Null if musterd is too old to report causes. */
   readonly causes: CausesBody | null;
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
@@ -33,9 +33,9 @@ export interface Copy {
   readonly unit: string;
   readonly machine: string | null;
   readonly status: Status;
-  /** null: no systemd has reported on it. */
+  /** Null if no machine has reported a state for this copy. */
   readonly state: UnitStateBody | null;
-  /** Why it has failed or waits. */
+  /** Why the copy has failed or is pending. */
   readonly reason: string | null;
 }
 
@@ -49,9 +49,9 @@ export interface Unit {
 export interface Machine {
   readonly id: string;
   readonly name: string;
-  /** `absent`: it still has units. `gone`: it has none, and the cluster does not miss it. */
+  /** An `absent` machine still has units. A `gone` one has none, and is no longer listed. */
   readonly presence: 'present' | 'rebooting' | 'absent' | 'gone';
-  /** null unless it is present. */
+  /** Null unless the machine is present. */
   readonly body: MachineBody | null;
   readonly known: KnownMachine | null;
   readonly update: UpdatesBody['machines'][number] | null;
@@ -60,15 +60,15 @@ export interface Machine {
 
 export interface Cluster {
   readonly answers: Answers;
-  /** By id, in the order of their names. */
+  /** The machines by id, sorted by name. */
   readonly machines: ReadonlyMap<string, Machine>;
-  /** By the first 8 digits of their ids, as events write them. */
+  /** The machines by the first 8 digits of their ids, which is how event texts refer to them. */
   readonly shortIds: ReadonlyMap<string, Machine>;
   readonly units: ReadonlyMap<string, Unit>;
   readonly copies: readonly Copy[];
 }
 
-/** Joins the lists. They can be from different revisions, so each can lack what another names. */
+/** Joins the API lists into one model. Their revisions may differ, so references can dangle. */
 export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownMachine>): Cluster {
   const machines = buildMachines(answers, known);
   const units = new Map<string, Unit>();
@@ -131,7 +131,7 @@ export function machineName({ machines }: Cluster, id: string | null): string {
   return machines.get(id ?? '')?.name ?? id?.slice(0, 8) ?? '';
 }
 
-/** Says in a word what is special about a machine; null: nothing is. */
+/** Returns a one-word label such as `cordoned` or `absent`, or null for a normal machine. */
 export function noteOf({ presence, body }: Machine): string | null {
   if (body === null) return presence;
   if (body.task && body.task.state !== 'waiting') return body.task.state;

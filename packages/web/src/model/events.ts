@@ -7,11 +7,11 @@ export interface Entry extends Pick<
   EventBody,
   'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
 > {
-  /** `routine`: a step that went well, and follows from another event. */
+  /** The category for filters. `people` were user requests, and `routine` are normal follow-ups. */
   readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
-  /** The description, without unit and machine. Events that agree in this can share a line. */
+  /** The description without unit and machine. Events with the same one can share a line. */
   readonly what: string;
-  /** Its time. For an event without one: when it arrived, or the time of the events around it. */
+  /** The event's time, or else its arrival time or the time of the next event. */
   at: number | null;
 }
 
@@ -28,7 +28,7 @@ const wrongTypes = [
 ];
 const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 
-/** @param arrival - null for an event from the history */
+/** Converts an API event. `arrival` is when it was received, or null if it is from history. */
 export function entryOf(event: EventBody, arrival: number | null): Entry {
   const { id, revision, time, unit, machine } = event;
   return {
@@ -44,7 +44,7 @@ export function entryOf(event: EventBody, arrival: number | null): Entry {
   };
 }
 
-/** The id of a machine is shown as its name, which the text of these events would repeat. */
+/** Rewrites machine events without the host name, because the page shows ids as host names. */
 function textOf({ type, machine, reason, text }: EventBody): string {
   if (type === 'machine-joined') return `machine ${machine} joined`;
   return type === 'machine-left' ? `machine ${machine} is gone: ${reason}` : text;
@@ -54,7 +54,7 @@ function kindOf(event: EventBody): Entry['kind'] {
   const { type, by } = event;
   if (event.type === 'unit-state') {
     const { to } = event.details;
-    // An event does not say what was asked of the unit, so that an ordinary end is never wrong.
+    // The event lacks the desired state, so a clean exit is never classified as wrong.
     const isWrong = to !== null && needsAttention({ ...to, condition: conditionOf(to, null) });
     return isWrong || to?.result === 'dependency' ? 'wrong' : 'routine';
   }
@@ -68,7 +68,7 @@ function whatOf(event: EventBody): string {
   const why = event.reason === null ? '' : `: ${event.reason}`;
   if (event.type === 'unit-state')
     return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
-  // The question of a check names the machine, and would keep the lines apart.
+  // Use only the check's result. Its target names the machine, and would prevent grouping.
   if (event.type === 'unit-unhealthy')
     return `unhealthy: ${event.details.to?.check?.fault?.answer ?? 'the check fails'}`;
   if (event.type === 'unit-healthy') return 'the check passes';
@@ -77,7 +77,7 @@ function whatOf(event: EventBody): string {
   if (event.type === 'unit-changed') return `${changeOf(event.details)}, by ${event.by}`;
   if (event.type === 'unit-destroyed')
     return event.by === null ? 'destroyed' : `destroyed by ${event.by}`;
-  // The reason for a machine can name other instances, and would keep the lines apart.
+  // Omit the placement reason, which can name other instances and would prevent grouping.
   if (event.type === 'unit-assigned') return 'placed';
   if (event.type === 'unit-reassigned') return event.reason ?? changeOf(event.details);
   if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
@@ -97,7 +97,7 @@ function changeOf({ changed, to }: UnitChange): string {
   return isRestart ? 'to be restarted' : `to be ${to?.desiredState}`;
 }
 
-/** Gives each event without a time that of the next one, which is mostly its consequence. */
+/** Gives each event without a time that of the next event, which is usually its consequence. */
 export function fillTimes(entries: readonly Entry[]): void {
   let next: number | null = null;
   for (const entry of entries.toReversed()) next = entry.at ??= next;
@@ -109,7 +109,7 @@ export interface Line {
   readonly text: string;
 }
 
-/** Returns lines, newest first. Instances that do the same within a minute share one. */
+/** Groups events into lines, newest first. Like events of instances within a minute are merged. */
 export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
   const folds: { entry: Entry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();

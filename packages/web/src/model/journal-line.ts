@@ -1,8 +1,8 @@
 export interface JournalLine {
-  /** null for a line that continues an entry, and for remarks of journalctl. */
+  /** Null for a continuation line, and for journalctl's own remarks. */
   readonly time: number | null;
   readonly text: string;
-  /** false: systemd or journalctl has written it. */
+  /** Whether the unit wrote this line, rather than systemd or journalctl. */
   readonly isOwn: boolean;
 }
 
@@ -12,7 +12,7 @@ export function parseJournalLine(line: string): JournalLine {
     /^ *(\d+\.\d+) \S+ (.*?)(?:\[\d+\])?: (.*)$/s.exec(line) ?? [];
   if (seconds === undefined)
     return { time: null, text: line.trim(), isOwn: !line.startsWith('-- ') };
-  // Before it runs a program, systemd reports under its own name why it cannot.
+  // "Failed at step" is logged as systemd's, but explains why the unit's program cannot start.
   const isOwn = program !== 'systemd' || text.includes('Failed at step');
   return { time: Number(seconds) * 1000, text, isOwn };
 }

@@ -3,12 +3,12 @@ import type { Cluster, Machine } from './cluster.ts';
 import { naturally } from './text.ts';
 
 export interface Area {
-  /** Such as `region ams`; empty if nothing divides the machines. */
+  /** A heading such as `region ams`. It is empty if the machines are not grouped. */
   readonly label: string;
   readonly machines: readonly Machine[];
 }
 
-/** Groups machines by the first key of their metadata that divides them. */
+/** Groups machines by `zone`, `region` or `rack`, whichever first has several values. */
 export function areasOf(machines: readonly Machine[]): Area[] {
   for (const key of ['zone', 'region', 'rack']) {
     const groups = groupBy(machines, ({ known }) => known?.metadata[key] ?? '');
@@ -20,21 +20,21 @@ export function areasOf(machines: readonly Machine[]): Area[] {
   return [{ label: '', machines }];
 }
 
-/** More names than this cannot be taken in at a glance, even on few machines. */
+/** With more units than this, the overview shows squares instead of names. */
 const maxNamedUnits = 600;
 
-/** Counts absent machines and pending units too, so that no failure changes the density. */
+/** Chooses the level of detail. Absent machines and pending units count, to keep it stable. */
 export function densityOf({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
   if (machines.size > 200) return 'cells';
   return machines.size > 12 || units.size > maxNamedUnits ? 'squares' : 'names';
 }
 
-/** These two are in pixels, as in picture.css. */
+/** The gap between areas and the height of their labels, in pixels. They match picture.css. */
 const areaGap = 16;
 const labelHeight = 26;
 const smallestCell = 14;
 
-/** Finds the largest cell, in pixels, with which all areas fit, and how many stand side by side. */
+/** Finds the largest cell size in pixels at which all areas fit, and the areas per row. */
 export function fitCells(
   areas: readonly Area[],
   width: number,

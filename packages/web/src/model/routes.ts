@@ -10,7 +10,7 @@ export const proxyMarks = {
   absent: 'failed',
 } as const satisfies Record<RoutesBody['proxies'][number]['state'], Status>;
 
-/** A route has `failed` if clients get no answer, and that does not end by itself. */
+/** Returns a route's status. It is `failed` if requests fail and will not recover on their own. */
 export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): Status {
   const { up, wanted, servedBy, certificate } = route;
   if (wanted === 0) return 'idle';

@@ -8,7 +8,7 @@ import {
 } from '@muster/core/browser';
 import type { UnitBody, UnitStateBody } from '@muster/protocol';
 
-/** The worst comes first. `pending`: no machine can take the unit. */
+/** The display statuses, worst first. `pending` means that no machine can take the unit. */
 export const statuses = [
   'failed',
   'ended',
@@ -29,7 +29,7 @@ export function worse(a: Status, b: Status): Status {
   return statuses.indexOf(a) < statuses.indexOf(b) ? a : b;
 }
 
-/** Puts what is wrong first. All else keeps its order, so that a restart moves no row. */
+/** Sorts problems first. Other rows keep their order, so that a restart moves no row. */
 export function wrongFirst(a: { readonly status: Status }, b: { readonly status: Status }): number {
   return Number(isWrong(b.status)) - Number(isWrong(a.status));
 }
@@ -54,7 +54,7 @@ export function judge(
   state: UnitStateBody,
   unit: UnitBody | undefined,
 ): { readonly status: Status; readonly reason: string | null } {
-  // An older musterd sends no condition, and only the unit file tells `ended` from `finished`.
+  // Derive the condition if an older musterd sends none. A clean exit then counts as `finished`.
   const desiredState = unit?.desiredState === 'launched' ? 'launched' : 'loaded';
   const { condition = conditionOf(state, desiredState, { endsWhenDone: true }) } = state;
   const judged = { ...state, condition };

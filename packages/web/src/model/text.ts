@@ -1,4 +1,4 @@
-/* How names, numbers, times and the text of users are written. */
+/* This file formats names, numbers, times and untrusted text for the page. */
 
 export const maxTextLength = 2000;
 
@@ -42,7 +42,7 @@ export function count(value: number, one: string, many = `${one}s`): string {
   return `${number(value)} ${value === 1 ? one : many}`;
 }
 
-/** Joins the parts that are there with dots. No line breaks before a dot, or after a count. */
+/** Joins the non-empty parts with `·`. Lines do not break before a dot or after a count. */
 export function dotted(...parts: readonly (string | false | null | undefined)[]): string {
   return parts
     .filter(Boolean)

@@ -3,7 +3,7 @@ import type { UpdatesBody } from '@muster/protocol';
 import type { Answers, Cluster } from './cluster.ts';
 import { count, dotted, number } from './text.ts';
 
-/** A machine or a group of units that is being worked on, or is next. */
+/** One card in the "Under way" section: a machine or group of units in progress, or next. */
 export interface Step {
   readonly subject: string;
   readonly state: string;
@@ -33,7 +33,7 @@ function* updates(cluster: Cluster): Generator<Work> {
   const { groups, machines } = cluster.answers.updates;
   for (const [name, rows] of groupBy(machines, ({ group }) => group)) {
     const group = groups.find((each) => each.name === name);
-    // Without a group, a machine that needs a reboot gets one only on request.
+    // Without update settings for its group, a machine is rebooted only on request.
     const managed = rows.filter(({ task }) => group !== undefined || task === 'reboot');
     const byState = groupBy(managed, ({ state }) => state);
     const busy = inHand.flatMap((state) => byState.get(state) ?? []);
@@ -62,7 +62,7 @@ function* updates(cluster: Cluster): Generator<Work> {
   }
 }
 
-/** Sorts as the leader does: reboots on request first, and then by zone and name. */
+/** Sorts pending reboots as the leader does: requested ones first, then by zone and name. */
 function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster): UpdateRow[] {
   const keyOf = ({ task, machine, hostname }: UpdateRow): string =>
     [task === 'reboot' ? 0 : 1, machines.get(machine)?.known?.metadata[zone], hostname].join(' ');

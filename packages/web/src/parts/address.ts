@@ -1,10 +1,10 @@
 import { isTemplate } from '../model/text.ts';
 
-/* A view and its filters are behind the `#` of the address, as in `#/units?show=wrong`. */
+/* Parses the view and its filters from the URL hash, as in `#/units?show=wrong`. */
 
 export function address(): { view: string; name: string; query: URLSearchParams } {
   const [, view = '', name = '', search] = /^#\/([^/?]*)\/?([^?]*)(.*)/.exec(location.hash) ?? [];
-  // Unlike decodeURIComponent, this takes a malformed name without an exception.
+  // Unlike decodeURIComponent, URLSearchParams does not throw on a malformed name.
   const decoded = new URLSearchParams(`name=${name}`).get('name') ?? '';
   return { view, name: decoded, query: new URLSearchParams(search) };
 }
@@ -29,7 +29,7 @@ export function unitHref(name: string, machine: string | null = null): string {
   return `#/unit/${encodeURIComponent(name).replace('%40', '@')}${machine === null ? '' : `?machine=${machine}`}`;
 }
 
-/** A template leads to its instances. */
+/** Links a template to a search for its instances, and any other unit to its own view. */
 export function groupHref(name: string): string {
   return isTemplate(name) ? searchHref(name.slice(0, name.indexOf('@') + 1)) : unitHref(name);
 }

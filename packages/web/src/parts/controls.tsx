@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { number } from '../model/text.ts';
 import { param, setParam } from './address.ts';
 
-/** A field whose words are kept in the address, as the parameter `name`. */
+/** A search field whose text is stored in the URL parameter `name`. */
 export function WordFilter({ name, label, hint }: { name: string; label: string; hint: string }) {
   return (
     <label class="field">
@@ -19,10 +19,10 @@ export function WordFilter({ name, label, hint }: { name: string; label: string;
   );
 }
 
-/** Returns the value of `Choices`. */
+/** Returns the filter that is selected with the `Choices` buttons. */
 export const choice = (): string => param('show') || 'all';
 
-/** Buttons of which one is pressed, each with the length of its list. */
+/** A group of filter buttons, each with the number of items that it selects. */
 export function Choices({ lists }: { lists: ReadonlyMap<string, readonly unknown[]> }) {
   return (
     <div class="choices" role="group" aria-label="Show">

@@ -22,7 +22,7 @@ export function EventLines({ lines }: { lines: readonly Line[] }) {
   );
 }
 
-/** Shows the `first` lines. Its button, or with `isEndless` scrolling, goes further back. */
+/** Shows `first` lines, and loads older ones on a click or, with `isEndless`, on scrolling. */
 export function EventList({
   entries,
   first,

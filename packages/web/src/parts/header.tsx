@@ -60,7 +60,7 @@ export function Header({
   );
 }
 
-/** Switches between the system's colours and the other ones. */
+/** Toggles between the system's colour scheme and the opposite one. */
 function SchemeButton() {
   const [scheme, setScheme] = useState(recall('scheme') ?? '');
   useLayoutEffect(() => {

@@ -20,7 +20,7 @@ export function usePage(): Page {
   return page;
 }
 
-/** Reads something while the tab is visible: again whenever `key` changes, and every `everyMs`. */
+/** Polls `read` every `everyMs` while the tab is visible, and restarts when `key` changes. */
 export function useAnswer<T>(
   read: (unwanted: AbortSignal) => Promise<T>,
   key: string,

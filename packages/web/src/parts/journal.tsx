@@ -7,7 +7,7 @@ import type { JournalLine } from '../model/journal-line.ts';
 import { clock, hasWords, wordsOf } from '../model/text.ts';
 import { Problem, Text } from './text.tsx';
 
-/** The filter searches all lines that are kept. */
+/** The number of journal lines in memory. The filter searches all of them. */
 const keptLines = 2000;
 const shownLines = 300;
 const retryMs = 5000;
@@ -56,7 +56,7 @@ export function Journal({ source, filter }: { source: JournalSource; filter: str
   );
 }
 
-/** Each connection reads the latest lines again, so that none is missing or doubled. */
+/** Follows a journal. A reconnect reloads the latest lines, to avoid gaps and duplicates. */
 function useJournal(source: JournalSource) {
   const [lines, setLines] = useState<readonly NumberedLine[]>();
   const [problem, setProblem] = useState<string | null>(null);

@@ -1,4 +1,4 @@
-/* No single key changes anything in the cluster. */
+/* The keyboard shortcuts. By design, none of them changes anything in the cluster. */
 
 const help = [
   ['/', 'find a unit or machine'],

@@ -18,11 +18,11 @@ import {
 import { machineHref, unitHref } from './address.ts';
 import { Mark, Text } from './text.tsx';
 
-/* A machine in each of the three densities of the picture. */
+/* The components that draw one machine in the overview, at each of three levels of detail. */
 
 interface Props {
   readonly machine: Machine;
-  /** Names with one of these words are highlighted. Without words, all are. */
+  /** Names that contain one of these words are highlighted. If it is empty, all names are. */
   readonly words: readonly string[];
 }
 
@@ -94,7 +94,7 @@ const shapes: Readonly<Record<Status, string>> = {
   failed: 'm2 0 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z',
 };
 
-/** All squares of one status are one path, so that thousands of units need few elements. */
+/** Draws a machine's units as squares, with one SVG path per status to keep the DOM small. */
 export function SquaresTile({ columns, ...props }: Props & { columns: number }) {
   const { copies } = props.machine;
   const [pointed, setPointed] = useState<Copy>();

@@ -25,7 +25,7 @@ export function MinuteBars({
       <div class="bars" role="group" aria-label="Events by minute" onKeyDown={moveFocus}>
         {bars.map(({ minute, all, wrong }) => {
           const isUnread = minute * minuteMs < readSince;
-          // The root and the least heights keep single events visible beside a busy minute.
+          // The square root and the minimum height keep single events visible beside a busy minute.
           const height = all && Math.max(8, Math.sqrt(all / most) * 100);
           return (
             <button

@@ -8,17 +8,17 @@ import { usePage } from './hooks.ts';
 import { Cell, NamesTile, SquaresTile } from './machine-tiles.tsx';
 import { Mark, Text } from './text.tsx';
 
-/** In pixels: the legend, and the least room above the picture, which has a row of cards in it. */
+/** The height of the legend, and the least space reserved above the picture, in pixels. */
 const legendHeight = 36;
 const leastTop = 350;
 
-/** All machines with their units. */
+/** The overview of all machines with their units. `light` has the words to highlight. */
 export function Picture({ light }: { light: string }) {
   const { cluster } = usePage();
   const hasWork = workUnderWay(cluster).length > 0;
   const frame = useRef<HTMLDivElement>(null);
   const [room, setRoom] = useState({ width: 0, height: 0 });
-  // The room is not measured again when a card appears, because the machines would then move.
+  // Do not measure again when a cause card appears, because the machines would jump around.
   useEffect(() => {
     const measure = (): void => {
       const { width = 0, top = 0 } = frame.current?.getBoundingClientRect() ?? {};

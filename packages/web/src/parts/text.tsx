@@ -5,7 +5,7 @@ import { duration, isTemplate, plain, shortName } from '../model/text.ts';
 import { groupHref, machineHref } from './address.ts';
 import { usePage } from './hooks.ts';
 
-/** Shows text that comes from the cluster. */
+/** Shows untrusted text from the cluster, truncated and without control characters. */
 export function Text({ of, limit }: { of: string; limit?: number }) {
   return <bdi>{plain(of, limit)}</bdi>;
 }
@@ -35,7 +35,7 @@ export function Sentence({ of }: { of: string }) {
   return <bdi>{parts}</bdi>;
 }
 
-/** Each status has a shape of its own, so that it can be told without its colour. */
+/** The icon of a status. Each has its own shape, so that it does not depend on colour. */
 export function Mark({ of }: { of: Status }) {
   return <i class={`mark ${of}`} role="img" aria-label={labelOf(of)} />;
 }

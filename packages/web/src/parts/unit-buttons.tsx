@@ -13,7 +13,7 @@ const changes: Readonly<Record<Verb, Omit<UnitRequest, 'name'>>> = {
   Stop: { desiredState: 'loaded' },
 };
 
-/** The buttons only ask. What the page shows of the unit changes when systemd reports it. */
+/** The start, stop and restart buttons. The shown state changes only when systemd reports it. */
 export function UnitButtons({ unit: { body, copies } }: { unit: Unit }) {
   const [unconfirmed, setUnconfirmed] = useState<Verb | null>(null);
   const [outcome, setOutcome] = useState<{ note?: string; problem?: string; isBusy?: true }>({});

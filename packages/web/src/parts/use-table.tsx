@@ -28,9 +28,9 @@ export function UseTable({ of, name }: { of: 'unit' | 'machine'; name: string })
   const { cluster } = usePage();
   const last = useRef<{ body: UseBody; tookMs: number; signal: AbortSignal } | null>(null);
   const read = async (signal: AbortSignal) => {
-    // A round from before the tab was hidden has another signal, and would give a long average.
+    // Ignore a sample from before the tab was hidden, which would average over too long a time.
     const before = last.current?.signal === signal ? last.current : null;
-    // The whole pause is at least as long as the last round took.
+    // Extend the pause to the duration of the last request, to limit the load.
     await sleep((before?.tookMs ?? 0) - refreshMs, signal);
     signal.throwIfAborted();
     const began = performance.now();

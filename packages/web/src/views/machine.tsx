@@ -115,7 +115,7 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
     resource: 'cpus' | 'memoryBytes',
     write: (amount: number) => string,
   ) => {
-    // An older musterd does not say what it has promised.
+    // `promised` is optional, because an older musterd does not report reserved resources.
     const amounts = { used: value?.[resource], promised: promised?.[resource] };
     return (
       <section>

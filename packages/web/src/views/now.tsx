@@ -63,7 +63,7 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
   );
 }
 
-/** All other causes have the mark of a failure. */
+/** The icon for each cause code. All other causes get the `failed` icon. */
 const marks: Readonly<Record<string, Status>> = {
   'unit-flapping': 'flapping',
   'unit-ended': 'ended',

@@ -13,7 +13,7 @@ import { Limited, WordFilter } from '../parts/controls.tsx';
 import { useAnswer, usePage } from '../parts/hooks.ts';
 import { Mark, Problem, Sentence, Text } from '../parts/text.tsx';
 
-/** Addresses and the reports of proxies have no events. */
+/** Routes are polled, because changes of addresses and proxy reports have no events. */
 const everyMs = 2000;
 
 export function RoutesView() {
@@ -27,7 +27,7 @@ export function RoutesView() {
 }
 
 function AllRoutes() {
-  // A failed read leaves the last answer in view.
+  // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody>();
   const { value = last.current, problem } = useAnswer(
     () => ask<RoutesBody>('v1/routes'),

@@ -84,7 +84,7 @@ function summaryOf({
 function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[] }) {
   const { cluster } = usePage();
   const machines = copies.flatMap(({ state }) => state?.machine ?? []);
-  // The journal stays with its machine when a failure elsewhere changes the order.
+  // Remember the shown machine, so that the journal does not switch when copies are reordered.
   const shown = useRef('');
   const machine =
     [param('machine'), shown.current].find((id) => machines.includes(id)) ?? machines[0];
@@ -114,7 +114,7 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
   );
 }
 
-/** In the order in which they are shown. */
+/** The label of each placement verdict, in display order. */
 const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], string>> = {
   holds: 'here',
   takes: 'next',

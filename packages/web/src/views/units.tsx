@@ -65,7 +65,7 @@ export function UnitsView() {
   );
 }
 
-/** Returns the units that have all words, for each filter. Instances stand for their template. */
+/** Returns the matching units for each status filter. Templates with instances are hidden. */
 function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]> {
   const units = [...cluster.units.values()];
   const inUse = new Set(

@@ -37,7 +37,7 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
       if (hostname !== null) {
         await confirm(terminal, options, `Cut off ${hostname}, and place its units elsewhere?`);
       }
-      // The tokens are read first, because the caller may be revoking its own access.
+      // Read the tokens first, because callers who revoke themselves lose access afterwards.
       const tokens = hostname === null ? await tokensMadeBy(client, name) : [];
       const revoked = await client.revokeCertificates(name);
       if (options.output !== 'text') return printData(terminal, options.output, revoked);
@@ -52,7 +52,7 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
     });
 }
 
-/** Returns the ids of the tokens that an admin has made for others. A revocation leaves them. */
+/** Returns the ids of the tokens that an admin created for others. They survive a revocation. */
 async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly string[]> {
   const { tokens } = await client.tokens();
   return tokens

@@ -8,7 +8,7 @@ import { runSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
 interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
-  /** In ms. */
+  /** How long to retry while no server responds, in ms. */
   readonly wait?: number;
 }
 

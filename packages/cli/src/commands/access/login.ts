@@ -71,7 +71,7 @@ async function login(
   }
   const key = createKey();
   const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
-  // The server chooses this name, and two clusters may have the same.
+  // The server chooses the cluster's name, so it may be invalid or clash with another login.
   const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
   const isFree = wanted !== null || !isTaken(place(own), fingerprint);
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
@@ -88,7 +88,7 @@ async function login(
   }
 }
 
-/** Gives the addresses to the login that is named, or else to the first one of their cluster. */
+/** Updates the server addresses of the named login, or of the first login that they accept. */
 async function readdress(
   { terminal, environment }: Context,
   addresses: readonly string[],

@@ -16,7 +16,7 @@ import { formatTable } from '../../output/table.ts';
 
 interface CreateOptions extends DataOptions {
   readonly project?: string;
-  /** In seconds. */
+  /** The lifetime of the token, in seconds. */
   readonly valid?: number;
 }
 
@@ -94,7 +94,7 @@ function cellsOf({ id, name, expiresAt, createdBy, ...rights }: TokenBody): stri
   return [id, rolePhrase(rights), name ?? '-', localMinute(expiresAt), createdBy];
 }
 
-/** Only an id is sent, because the path of a request ends up in the audit log. */
+/** Extracts the token's id. The secret must not be sent, as request paths go to the audit log. */
 function idIn(text: string): string {
   try {
     return /^[\da-f]{12}$/.test(text) ? text : idOfToken(text);

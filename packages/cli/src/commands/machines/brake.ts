@@ -73,7 +73,7 @@ function refusalText({ machine, result }: LossesAcceptedBody['machines'][number]
   return `Machine ${machine} is not lost: ${why}.`;
 }
 
-/** Returns a function that prints lines for people: on standard error with -o json or yaml. */
+/** Returns a printer for messages. They go to standard error if the output is JSON or YAML. */
 export function linePrinter(
   { terminal }: Context,
   { output }: DataOptions,

@@ -94,7 +94,7 @@ function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): 
   ];
 }
 
-/** @throws {OperationError} if units could have gone but have not */
+/** @throws {OperationError} if the drain left movable units behind, as held or failed */
 function throwIfHeld({ machine, units }: DrainBody, nameOf: NameOf): void {
   const left = units.filter(({ type }) => type === 'held' || type === 'failed');
   if (left.length === 0) return;

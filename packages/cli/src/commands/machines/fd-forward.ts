@@ -5,7 +5,7 @@ import { unreachable } from '@muster/client';
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
 
-/** The default socket of fleetctl, which the client requests if the user has named no other. */
+/** fleet's default socket path, which a remote fleetctl requests unless told otherwise. */
 const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;
 const musterSocket = '/run/muster/muster.sock';
 
@@ -33,7 +33,7 @@ async function forward(
   const broken = (cause: unknown): Error =>
     unreachable({ type: 'unix', shown: socketPath, socketPath }, cause);
   const socket = connect({ path: socketPath, allowHalfOpen: true });
-  // The iterator handles errors of the socket also while `write` is awaited.
+  // The async iterator also catches socket errors that occur while `write` is awaited.
   const received = piecesOf(socket);
   process.stdin.pipe(socket);
   try {

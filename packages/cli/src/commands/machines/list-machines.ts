@@ -52,7 +52,7 @@ export function addListMachines(program: Command, context: Context): void {
     });
 }
 
-/** A present or an absent machine. Little is known about an absent one. */
+/** A row of the list. An absent machine has only a few of the fields of a present one. */
 type Row = MachineBody | AbsentMachineBody;
 
 function rowsOf({ machines, absent }: MachinesBody, showsAbsent: boolean): Row[] {
@@ -77,7 +77,7 @@ async function requestUsage(
       try {
         usage.set(id, await client.machineUse(id));
       } catch (error) {
-        // The machine has no listener, has just gone, or runs a version without this request.
+        // The machine has no API listener, has just left, or is too old for this endpoint.
         if (!(error instanceof ApiError)) throw error;
       }
     }
@@ -119,7 +119,7 @@ function stateOf(machine: Row): (typeof states)[number] {
   return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
 }
 
-/** The values of --state that match the machine. A drained machine is present as well. */
+/** Returns all --state values that match a machine, such as both `present` and `drained`. */
 function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
   if (!isPresent(machine)) return ['absent'];
   const state = machine.awaySince === null ? 'present' : 'away';
@@ -130,7 +130,7 @@ function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
   ];
 }
 
-/** A machine that waits for its reboot is in service as before. */
+/** Returns the state of a drain or reboot. A pending reboot has none, as nothing changed yet. */
 function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
   return task === null || task.state === 'waiting' ? [] : [task.state];
 }
@@ -146,7 +146,7 @@ const colours = {
   absent: 'red',
 } as const;
 
-/** Returns the accepted values for each key. One of them is enough, as with MachineMetadata=. */
+/** Groups --metadata values by key. As with MachineMetadata=, any value of a key matches. */
 function readPairs(pairs: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {
   const values = new Map<string, Set<string>>();
   for (const pair of pairs) {
@@ -213,7 +213,7 @@ function columnsFor({ full }: ListOptions, usage: UsageById = new Map()): Column
   };
 }
 
-/** @param cpus - null or undefined if the number is unknown */
+/** Rounds a number of CPUs to two decimals, or returns `-` if it is unknown. */
 function cpusText(cpus: number | null | undefined): string {
   return cpus == null ? '-' : String(Math.round(cpus * 100) / 100);
 }

@@ -138,7 +138,7 @@ function addWords(text: string, before: readonly string[] = []): string[] {
   return [...before, ...text.split(/[\s,]+/).filter((word) => word !== '')];
 }
 
-/** A condition can have commas and spaces, as `zone in (a, b)` has. */
+/** Collects --machines values unsplit, because a condition such as `zone in (a, b)` has commas. */
 function addCondition(text: string, before: readonly string[] = []): string[] {
   return [...before, text.trim()].filter((condition) => condition !== '');
 }

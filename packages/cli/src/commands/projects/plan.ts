@@ -28,7 +28,7 @@ export function addPlan(program: Command, context: Context): void {
       else await printData(terminal, options.output, planned.plan);
       printRefusals(terminal, planned);
       if (refusals.length > 0) throw new OperationError('an apply would be refused');
-      // The stored revision equals the directory, but its units may have been rolled back.
+      // Even without changes the rollout may be stuck, with its units rolled back, so check it.
       const rollout =
         hasChanges || base === 0 ? null : await client.rollout(change.project, revision);
       const isStuck = rollout?.state === 'stuck';

@@ -72,7 +72,7 @@ export function addRollout(program: Command, context: Context): void {
     );
 }
 
-/** `rollout PROJECT` is short for `rollout show PROJECT`, and a project may be named `retry`. */
+/** Treats `rollout retry` without a name as `rollout show retry`, if such a project exists. */
 async function showRetry(context: Context, options: ShowOptions): Promise<void> {
   const client = context.connect();
   const { projects } = await client.projects().catch(explainOldVersion);

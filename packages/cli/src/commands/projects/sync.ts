@@ -45,7 +45,7 @@ export function addSync(program: Command, context: Context): void {
   });
 }
 
-/** The name becomes a part of a refspec, in which `:` and `*` have a meaning. */
+/** Validates a branch or tag name. It goes into a git refspec, where `:` and `*` are special. */
 function refParser(what: string): (name: string) => string {
   return (name) => {
     if (/^[^\s:*?[\\^~]+$/.test(name)) return name;
@@ -53,7 +53,7 @@ function refParser(what: string): (name: string) => string {
   };
 }
 
-/** A server does not look up shortened ids. */
+/** Requires a full commit id, because git servers do not resolve abbreviated ones. */
 function parseCommit(id: string): string {
   if (/^(?:[0-9a-f]{40}|[0-9a-f]{64})$/i.test(id)) return id.toLowerCase();
   throw new InvalidArgumentError('It must be the full id of a commit, as git rev-parse prints it.');

@@ -15,7 +15,7 @@ export function addBackup(program: Command, context: Context): void {
     .option('--without-files', 'leave out the files that travel with units')
     .option('--force', 'replace the file if it exists')
     .action(async (file: string, options: SaveOptions) => {
-      // The help loads all verbs, and needs none of this.
+      // Loaded on demand, because the help loads all verbs and does not need the backup code.
       const { saveBackup } = await import('../../backups/save-backup.ts');
       await saveBackup(context, file, options);
     });

@@ -57,7 +57,7 @@ async function destroyUnits(
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const { units, problems } = await chooseUnits(client, args, { context, reporter });
-  // A script may mean it, so only a person is asked.
+  // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
   if (context.terminal.canPrompt && units.length > 1 && args.some((arg) => /[*?[]/.test(arg)))
     await confirm(context.terminal, options, `Destroy ${nameList(units.map(({ name }) => name))}?`);
   const {

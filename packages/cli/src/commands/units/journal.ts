@@ -84,7 +84,7 @@ async function showJournal(
   if (obstacle !== null) throw obstacle;
 }
 
-/** @returns why the journals cannot be merged; null: they were shown */
+/** Shows a merged journal and returns null, or returns the reason why merging is impossible. */
 async function showMerged(
   context: Context,
   client: ApiClient,
@@ -147,7 +147,7 @@ function inFleetsWords(error: unknown, name: string): unknown {
   }
 }
 
-/** Lists the machines that the user can choose from. */
+/** Builds the error message that lists a unit's machines, so that the user can pick one. */
 async function chooseOne(client: ApiClient, unit: string): Promise<string> {
   const [detail, machines] = await Promise.all([client.unit(unit), client.machines()]);
   const ids = (detail?.machines ?? []).map(({ machine }) => machine);

@@ -70,7 +70,7 @@ async function move(
     await print(`${name} belongs on ${nameOf(machine)} from now on.`);
     const unit = request.block ? await client.unit(name) : null;
     if (unit === null || unit.desiredState === 'inactive') return;
-    // Standard output has the answer as data then.
+    // With -o json or yaml, standard output already has the result, so text is suppressed.
     const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
     const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
     const limitMs = waitLimitMs(request);
@@ -106,7 +106,7 @@ async function move(
   throw new OperationError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
 }
 
-/** Returns the machine that has the unit, and why; null: none has it. */
+/** Returns the unit's holder with a failure or placement reason, or null if it has no holder. */
 async function holderOf(
   client: ApiClient,
   name: string,

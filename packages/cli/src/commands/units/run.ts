@@ -89,7 +89,7 @@ function explainOlder(cause: unknown): never {
   throw new OperationError('this musterd is too old for runs: upgrade it', { cause });
 }
 
-/** The usual statuses 1 and 3 would look like those of the command. */
+/** Maps an error to exit status 125, because 1 or 3 could be mistaken for the command's own. */
 function notStarted(error: unknown): Ending {
   if (
     error instanceof ApiError ||

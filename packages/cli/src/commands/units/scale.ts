@@ -52,7 +52,7 @@ async function scale(
     );
   }
   const plan = planScale(name, count, await context.connect().units());
-  // The paths lead to the template's directory, where the instances find the template.
+  // Prefix the template's directory, so that the template file is found for each instance.
   const args = plan.start.map((instance) => path.join(path.dirname(template), instance));
   if (args.length + plan.destroy.length === 0) {
     context.terminal.printError(`${name} has ${count} instances already`);

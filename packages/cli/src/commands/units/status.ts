@@ -98,13 +98,13 @@ async function showCluster(
   }
 }
 
-/** An older musterd may know neither projects, reboots nor causes. */
+/** Returns null if musterd is too old to have the endpoint, and rethrows other errors. */
 function nullIfOlder(error: unknown): null {
   if (error instanceof ApiError && error.code === 'no-such-path') return null;
   throw error;
 }
 
-/** Prints how the contacted musterd is, if it cannot tell anything about the cluster. */
+/** Prints the status of the contacted musterd itself, for when it cannot reach the cluster. */
 async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<void> {
   const { standing } = await client.version();
   if (standing !== undefined) terminal.printError(standing);
@@ -119,7 +119,7 @@ async function showData(
   const { terminal } = context;
   if (output === 'text') return;
   const { units, missing } = selectUnits(args, await knownOrKeptUnits(client, args));
-  // Of a kept unit without a record, the selection has all that is known.
+  // A kept unit may have no record in etcd. Then the selected entry is printed instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
@@ -205,7 +205,7 @@ async function showGroup(
   return areAllActive ? 0 : notActive;
 }
 
-/** Returns what only the cluster knows about a unit, not the systemd of its machine. */
+/** Returns notes on a copy that systemd cannot give, such as reservations and failed attempts. */
 function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   if (unit === null) return [];
   const state = unit.states.find((each) => each.machine === machine);
@@ -225,19 +225,19 @@ function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   ];
 }
 
-/** For systemctl(1), a unit is well as soon as it is active. */
+/** Returns notes on health checks and crashes, which `systemctl status` does not show. */
 function runNotes(state: UnitStateBody): string[] {
   const crash = state.crash && isActive(state) ? crashNote(state.unit, state.crash) : null;
   return [checkNote(state), crash].filter((note) => note !== null);
 }
 
-/** Returns the exit status for a copy that systemd calls active. */
+/** Returns exit status 3 if the copy's health check is not passing, and otherwise 0. */
 function checkStatusOf(unit: UnitDetailBody | null, machine: string): number {
   const state = unit?.states.find((each) => each.machine === machine);
   return state?.check === undefined || isWell(state) ? 0 : notActive;
 }
 
-/** systemctl(1) knows neither that a unit should stay up, nor why systemd refuses its type. */
+/** Explains an unexpected exit or an unsupported unit type, which systemctl does not report. */
 function endNotes({ condition, ...state }: UnitStateBody): string[] {
   if (condition === 'ended' || condition === 'unknown')
     return [explainedFailure({ ...state, condition }) ?? condition];
@@ -259,7 +259,7 @@ function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): 
 
 /** Adds the notes after the line `Active:` of systemctl(1). */
 function withNotes(text: string, notes: readonly string[]): string {
-  // systemd knows nothing of a container whose image is not there yet.
+  // There is no `Active:` line for a container whose image is still being pulled.
   if (!/^ *Active: /m.test(text)) return text + notes.map((note) => `Muster: ${note}\n`).join('');
   return text.replace(/^( *)Active: .*$/m, (line, indent: string) =>
     [line, ...notes.map((note) => `${indent}Muster: ${note}`)].join('\n'),
@@ -279,8 +279,8 @@ function unknownStatus({ programName }: Context): number {
 }
 
 /**
- * Returns null and prints an error if the machine does not answer, so that the others still get a
- * request.
+ * Fetches `systemctl status` from a machine. If the machine is unreachable, this prints the error
+ * and returns null, so that the other machines are still queried.
  */
 async function statusOrNull(
   { terminal }: Context,

@@ -29,7 +29,7 @@ export function addStop(program: Command, context: Context): void {
     });
 }
 
-/** Asks a person before a stop lets a failed change go on. Scripts are not asked. */
+/** On a terminal, asks before stopping a failed instance, as that resumes a rolling change. */
 async function askFirst(
   { terminal, connect, programName }: Context,
   requests: readonly UnitRequest[],
@@ -47,12 +47,12 @@ async function askFirst(
   await confirm(terminal, options, 'Stop it?');
 }
 
-/** fleetctl treats a unit that is on no machine as inactive. */
+/** Builds the stop request for a unit. fleetctl treats a unit without a machine as inactive. */
 function choose(
   { desiredState, machines, keptOn }: SelectableUnit,
   programName: ProgramName,
 ): Choice {
-  // A loaded unit may run because a timer, a socket or another unit has started it.
+  // Request a stop even for a loaded unit, which a timer, socket or other unit may have started.
   const change = { desiredState: 'loaded', stop: true } as const;
   if (keptOn !== undefined) return { type: 'request', change };
   const isUnplaced = machines.length === 0;

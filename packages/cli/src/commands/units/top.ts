@@ -30,9 +30,9 @@ interface Options extends ListOptions, FilterOptions {
 }
 
 const refreshMs = 2000;
-/** Rates need two samples, and a machine repeats its first one for a while. */
+/** The pause before the second sample. It outlasts the machines' cache of the first sample. */
 const firstPauseMs = sampleKeptMs + 100;
-/** `GET /v1/use` takes so many names. With more, all units are asked for. */
+/** The most unit names that `GET /v1/use` accepts. With more, all units are requested. */
 const maxNames = 20;
 
 export function addTop(program: Command, context: Context): void {
@@ -48,7 +48,7 @@ export function addTop(program: Command, context: Context): void {
 
 async function top(context: Context, args: readonly string[], options: Options): Promise<void> {
   const client = context.connect();
-  // A template stands for its instances.
+  // A template name is turned into a pattern that matches its instances.
   const names = args
     .flatMap(expandRanges)
     .map((word) => (isPattern(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
@@ -100,7 +100,7 @@ async function queryOf(client: ApiClient, names: string[], options: Options): Pr
   };
 }
 
-/** Looks up only the names that the round lacks, so that running units are shown without etcd. */
+/** Rejects unknown names. Only names missing from the sample are looked up, as that needs etcd. */
 async function assertKnown(client: ApiClient, names: string[], round: UseBody): Promise<void> {
   const seen = round.machines.flatMap(({ units }) => units.map(({ unit }) => ({ name: unit })));
   const unseen = selectUnits(names, seen).missing;
@@ -115,7 +115,7 @@ interface Rounds {
   readonly linesOf: (before: UseBody, after: UseBody) => readonly string[];
 }
 
-/** Pauses at least as long as a round took, so that a large cluster is not asked all the time. */
+/** Redraws until aborted. Each pause is at least as long as the request, to limit the load. */
 async function refresh(
   screen: LiveScreen,
   { first, read, linesOf }: Rounds,

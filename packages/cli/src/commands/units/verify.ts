@@ -32,7 +32,7 @@ import { readUnitFile } from '../../units/read-unit-file.ts';
 /** The object that `-o json` prints for each finding. */
 interface FileFinding extends Finding {
   readonly file: string;
-  /** '' if the file belongs to no unit, like muster.yaml. */
+  /** Empty if the file belongs to no unit, as with muster.yaml. */
   readonly unit: string;
 }
 
@@ -58,7 +58,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
       const project = options.project ?? found.project;
       if (options.project !== undefined && !options.confined)
         throw new UsageError('--project has an effect with --confined only');
-      // If muster.yaml cannot be read, its problem says more than that the project is missing.
+      // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
       const binder = new FileBinder({ terminal, connect: null, isProject: project !== null });
@@ -102,7 +102,7 @@ function missingProject(): UsageError {
   return new UsageError('--confined needs a project: name it in muster.yaml, or with --project');
 }
 
-/** Only the cluster knows a project's ports and hosts, so all pass that it could have. */
+/** Creates the check for --confined. Offline, it allows all hosts and unprivileged ports. */
 async function confinementCheck(
   project: string | null,
   sources: readonly VerifiedSource[],
@@ -119,7 +119,7 @@ async function confinementCheck(
   const isWhole = sources.every(({ merged }) => merged !== undefined);
   const units = isWhole ? new Set(sources.map(({ name }) => name)) : null;
   return (name, text) => {
-    // `verifyUnit` reports a syntax error.
+    // A file with a syntax error is skipped here, because `verifyUnit` reports it.
     const refusals = parseIfValid(text) ? confineUnit(name, text, limits, units).refusals : [];
     return refusals.map(({ line, code, message }) => ({ line, severity: 'error', code, message }));
   };
@@ -130,12 +130,12 @@ function findingOf(
   project: string | null,
 ): FileFinding {
   const owner = path.replace(/\.d(?:\/[^/]+\.conf)?$/, '');
-  // A directory without a project may be meant for `start`, which follows all links.
+  // Outside a project, an escaping link is only a warning, because `start` follows all links.
   const severity = kind === 'outside' && project === null ? 'warning' : 'error';
   return { file: path, unit: hasType(owner) ? unitNameOf(owner) : '', line, severity, message };
 }
 
-/** A file in a directory counts once, however many units it is a part of. */
+/** Counts the checked files. A file that several units share counts once. */
 function countFiles(
   sources: readonly VerifiedSource[],
   problems: readonly DirectoryProblem[],
@@ -208,9 +208,9 @@ async function verifySources(
 }
 
 /**
- * Returns a function that leaves out what was reported for an earlier unit with the same line. The
- * instances of a template get the same findings in other words, so a line of theirs is reported
- * again only for an instance that has more findings there.
+ * Returns a filter that drops findings already reported for the same line. Instances of a template
+ * get the same findings with different wording, so a line is reported again only for an instance
+ * that has more findings there.
  */
 function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
   const reported = new Set<string>();
@@ -227,15 +227,15 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
     });
 }
 
-/** Units that are checked together count as wanted, as if all of them were submitted. */
+/** Parses another unit of the same run, which counts as wanted, as if all were submitted. */
 function readKnownUnit(text: string | undefined): KnownUnit | null {
   const file = parseIfValid(text);
   return file && { file, isWanted: true };
 }
 
 /**
- * Returns nothing if systemd is missing or temporary files cannot be written. muster's own checks
- * still apply.
+ * Runs systemd-analyze. Returns no findings if it is missing or temporary files cannot be written,
+ * in which case muster's own checks still apply.
  */
 async function askSystemd(
   texts: ReadonlyMap<string, string>,
