@@ -1,16 +1,15 @@
 import { Command, Option } from 'commander';
-import { parseSeconds } from './args/number-values.ts';
-import { parseProject } from './args/project-value.ts';
+import { parseProject, parseSeconds } from './args/option-values.ts';
+import { versionLine } from './args/program-name.ts';
 import type { Context } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
+import { addSshOptions } from './connection/ssh-arguments.ts';
 import {
   addFleetctlOptions,
   allowNoUnits,
   readFleetctlEnvironment,
 } from './help/fleetctl-options.ts';
-import { addSshOptions } from './connection/ssh-arguments.ts';
 import { preferDottedServices } from './units/dotted-names.ts';
-import { versionLine } from './args/version.ts';
 import { verbs } from './verbs.ts';
 
 const exitStatusHelp = {

@@ -1,3 +1,5 @@
+import { messageOf } from '@muster/core';
+
 /** The reason why a file could not be read or written. */
 export interface FileProblem {
   /** A code of errno(3), such as `ENOENT`; '' for any other error. */
@@ -8,9 +10,7 @@ export interface FileProblem {
 
 /** @param cause - an error of node:fs, such as `ENOENT: no such file or directory, open 'x'` */
 export function fileProblem(cause: unknown): FileProblem {
-  // In another realm, as under jest, errors of node:fs are not `instanceof Error`.
-  const hasMessage = typeof cause === 'object' && cause !== null && 'message' in cause;
-  const message = String(hasMessage ? cause.message : cause);
+  const message = messageOf(cause);
   const [, code = '', text = message] = /^(E[A-Z0-9]+): ([^,]+)/.exec(message) ?? [];
   return { code, text };
 }

@@ -1,5 +1,5 @@
-import { closestWithin } from '@muster/core';
 import type { Command, Option } from 'commander';
+import { closestWithin } from '@muster/core';
 import { UsageError } from './errors.ts';
 import type { ProgramName } from './program-name.ts';
 
@@ -65,7 +65,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       verbs.push(implied.name());
       command = implied;
     }
-    if (command !== null && hasVerbs(command)) {
+    if (command !== null && command.commands.length > 0) {
       // Hidden verbs are called by programs, which already use the right form.
       if (word.startsWith('_')) return [...verbs, ...others, ...argv.slice(at)];
       const verb = findVerb(command, word);
@@ -178,10 +178,6 @@ export function impliedVerb(command: Command, word: string): Command | null {
   const show = subcommand(command, 'show');
   if (show === null || show.registeredArguments.length === 0) return null;
   return word === 'help' || subcommand(command, word) !== null ? null : show;
-}
-
-function hasVerbs(command: Command): boolean {
-  return command.commands.length > 0;
 }
 
 export function subcommand(command: Command, verb: string): Command | null {

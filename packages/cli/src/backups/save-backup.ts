@@ -8,7 +8,7 @@ import { UnreachableError } from '@muster/client';
 import { formatBytes, InvalidInputError } from '@muster/core';
 import { exitStatus, OperationError, UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
-import { explainOldVersion } from '../connection/assert-current.ts';
+import { explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { Progress } from '../files/progress.ts';
 import { foldNames } from '../output/fold-names.ts';

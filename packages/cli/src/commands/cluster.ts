@@ -1,8 +1,8 @@
-import type { PolicyBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { assertCurrent } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import type { PolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
+import { assertCurrent } from '../connection/api-errors.ts';
+import type { Context } from '../connection/context.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
 
@@ -15,10 +15,9 @@ export function addCluster(program: Command, context: Context): void {
     .description('show the settings, and who set them')
     .addOption(dataOption())
     .action(async ({ output }: DataOptions) => {
-      const client = context.connect();
-      const { policy } = await client.cluster();
+      const { policy } = await context.connect().cluster();
       await printPolicy(context, output, policy);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   cluster
     .command('set')

@@ -1,20 +1,20 @@
+import type { Command } from 'commander';
 import { credentialNameProblem } from '@muster/core';
 import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { foldNames } from '../output/fold-names.ts';
-import { localMinute } from '../output/local-time.ts';
 import { printable } from '../output/plain-text.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
+import { localMinute } from '../output/time-text.ts';
+import type { WaitOptions } from '../progress/follow.ts';
 import { waitForProxies } from '../progress/wait-for-proxies.ts';
 import { waitForRestarts } from '../progress/wait-for-restarts.ts';
-import type { WaitOptions } from '../progress/follow.ts';
 
 interface SetOptions extends DataOptions, WaitOptions {
   readonly restart: boolean;
@@ -77,10 +77,9 @@ export function addCredential(program: Command, context: Context): void {
   withListOptions(credential.command('list'), fields)
     .description('list the credentials, without their values')
     .action(async (options: ListOptions) => {
-      const client = connect();
-      const { credentials } = await client.credentials().catch(explainOldVersion);
+      const { credentials } = await connect().credentials().catch(explainOldVersion);
       await printList(context, columns, options, credentials);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   credential
     .command('remove')

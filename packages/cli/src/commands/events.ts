@@ -1,18 +1,19 @@
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import { ApiError, resumeEvents } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
 import { escapeGlob } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
-import { parseCount } from '../args/number-values.ts';
-import type { Context } from '../connection/context.ts';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { eventLine } from '../output/event-line.ts';
 import { expandRanges } from '../args/expand-ranges.ts';
-import { collect, findMachine } from '../connection/find-machine.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { collect, parseCount } from '../args/option-values.ts';
+import type { Context } from '../connection/context.ts';
+import { findMachine } from '../connection/find-machine.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
+import { eventLine } from '../output/event-line.ts';
+import { outputOption } from '../output/print-data.ts';
+import type { Terminal } from '../output/terminal.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 interface Options {
@@ -34,11 +35,7 @@ export function addEvents(program: Command, context: Context): void {
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
     .option('--machine <machine>', 'only events of this machine; can be repeated', collect)
     .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
-    .addOption(
-      new Option('-o, --output <format>', 'output format; json prints one object per line')
-        .choices(['text', 'json'])
-        .default('text'),
-    )
+    .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const query = await queryFor(client, args, options);
@@ -81,36 +78,30 @@ interface ShowOptions {
 
 /** Prints the events. For --lines, it has to read all stored events first to find the last ones. */
 async function show(showOptions: ShowOptions): Promise<void> {
-  const { query, options } = showOptions;
-  const { follow = false, lines } = options;
+  const { follow = false, lines } = showOptions.options;
+  const printEvent = (event: EventBody): Promise<void> => print(showOptions, event);
   if (lines === undefined) {
-    await read({ ...showOptions, query: { ...query, follow } }, (event) =>
-      print(showOptions, event),
-    );
+    await read(showOptions, { follow }, printEvent);
     return;
   }
   let last: EventBody[] = [];
-  const after = await read(
-    { ...showOptions, query: { ...query, follow: false } },
-    async (event) => {
-      last.push(event);
-      if (last.length >= 2 * lines) last = last.slice(last.length - lines);
-    },
-  );
-  for (const event of lines === 0 ? [] : last.slice(-lines)) await print(showOptions, event);
-  if (!follow || after === null) return;
-  await read({ ...showOptions, query: { ...query, after, follow } }, (event) =>
-    print(showOptions, event),
-  );
+  const after = await read(showOptions, { follow: false }, async (event) => {
+    last.push(event);
+    if (last.length >= 2 * lines) last = last.slice(last.length - lines);
+  });
+  for (const event of lines === 0 ? [] : last.slice(-lines)) await printEvent(event);
+  if (follow && after !== null) await read(showOptions, { after, follow }, printEvent);
 }
 
 /** Streams events to `onEvent`, and returns the last id, or null if interrupted before any. */
 async function read(
   { client, query, terminal, signal }: ShowOptions,
+  range: Pick<EventsQuery, 'after' | 'follow'>,
   onEvent: (event: EventBody) => Promise<void>,
 ): Promise<string | null> {
   let lastId: string | null = null;
-  const lines = resumeEvents((each, until) => client.events(each, until), query, {
+  const fullQuery = { ...query, ...range };
+  const lines = resumeEvents((each, until) => client.events(each, until), fullQuery, {
     signal,
     onInterruption: (error) => terminal.printError(`${error.message}; trying again`),
     onResumption: () => terminal.printError('connected again; nothing was missed'),

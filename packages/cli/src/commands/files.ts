@@ -1,8 +1,9 @@
+import type { Command } from 'commander';
 import { some } from '@muster/core';
 import type { TreesBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { assertCurrent } from '../connection/assert-current.ts';
+import { assertCurrent } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
+import { compareNames } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { printable, sizeText } from '../output/plain-text.ts';
@@ -15,11 +16,10 @@ export function addFiles(program: Command, context: Context): void {
   withListOptions(program.command('files'), columns(0, false).wide)
     .description('list the trees of files that travel with units')
     .action(async (options: ListOptions) => {
-      const client = context.connect();
-      const { trees, keepers } = await client.trees();
+      const { trees, keepers } = await context.connect().trees();
       const isWhole = options.full === true;
       await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
 }
 
@@ -27,7 +27,7 @@ export function addFiles(program: Command, context: Context): void {
 function byUse(a: Row, b: Row): number {
   const [[first], [second]] = [usersOf(a), usersOf(b)];
   if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;
-  return Number(first > second) - Number(first < second);
+  return compareNames(first, second);
 }
 
 function usersOf({ usedBy }: Row): string[] {

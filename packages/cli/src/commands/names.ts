@@ -1,11 +1,11 @@
-import type { NamesBody } from '@muster/protocol';
-import { Option } from 'commander';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import type { NamesBody } from '@muster/protocol';
+import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { FieldsOption, printList } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { machineLabel } from '../output/machine-label.ts';
+import { outputOption } from '../output/print-data.ts';
 
 type Row = NamesBody['names'][number];
 type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };
@@ -14,17 +14,12 @@ export function addNames(program: Command, context: Context): void {
   program
     .command('names')
     .description('list the names under which programs find units')
-    .addOption(
-      new Option('-o, --output <format>', 'output format')
-        .choices(['table', 'wide', 'json', 'yaml', 'name', 'hosts'])
-        .default('table'),
-    )
+    .addOption(outputOption(['table', 'wide', 'json', 'yaml', 'name', 'hosts']))
     .addOption(new FieldsOption(columns(false, true).wide))
     .option('-l, --full', 'do not shorten machine ids')
     .option('--no-legend', 'do not print the header')
     .action(async ({ output, ...options }: Options) => {
-      const client = context.connect();
-      const { names, hosts } = await client.names().catch(explainOldVersion);
+      const { names, hosts } = await context.connect().names().catch(explainOldVersion);
       if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
       else {
         const rows = output === 'table' ? oneForEachCopy(names) : names;
@@ -36,7 +31,7 @@ export function addNames(program: Command, context: Context): void {
           rows,
         );
       }
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
 }
 

@@ -1,3 +1,5 @@
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
 import {
   decodeLeniently,
   formatTimeSpan,
@@ -7,16 +9,14 @@ import {
   withDefaultSuffix,
 } from '@muster/core';
 import type { NotifyBody, NotifyRequest } from '@muster/protocol';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { localMinute } from '../output/local-time.ts';
 import { printable } from '../output/plain-text.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
+import { localMinute } from '../output/time-text.ts';
 
 interface SetOptions extends DataOptions, Pick<NotifyRequest, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;
@@ -51,7 +51,7 @@ export function addNotify(program: Command, context: Context): void {
     .action(async (options: DataOptions) => {
       const client = connect();
       await show(client.notify(), options);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   notify
     .command('test')

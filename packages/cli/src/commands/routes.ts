@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { ListOptions } from '../lists/list.ts';
@@ -28,12 +28,11 @@ async function printAuthority(context: Context): Promise<void> {
 }
 
 async function listRoutes(context: Context, options: ListOptions): Promise<void> {
-  const client = context.connect();
-  const body = await client.routes().catch(explainOldVersion);
+  const body = await context.connect().routes().catch(explainOldVersion);
   const isFull = options.full === true;
   await printList(context, routeColumns(body.proxies.length, isFull), options, body.routes);
   const isTable = options.output === 'table' || options.output === 'wide';
   const notes = isTable && options.legend ? routeNotes(body, isFull) : [];
   if (notes.length > 0) context.terminal.print(['', ...notes].join('\n'));
-  assertCurrent(context, client);
+  assertCurrent(context);
 }

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { version } from '@muster/core';
+import { versionLine } from '../args/program-name.ts';
 import type { Context } from '../connection/context.ts';
 import { dataOption, printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
-import { version } from '@muster/core';
-import { versionLine } from '../args/version.ts';
 
 export function addVersion(program: Command, { terminal, programName }: Context): void {
   program

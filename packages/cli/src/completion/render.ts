@@ -3,11 +3,11 @@ import type { Dirent } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { unitTypes } from '@muster/core';
-import type { Candidates } from './find-candidates.ts';
 import type { CursorContext } from './cursor-context.ts';
-import type { Candidate } from './sources.ts';
+import type { Candidates } from './find-candidates.ts';
 import { quoteForShell } from './shell-line.ts';
 import type { ShellLine } from './shell-line.ts';
+import type { Candidate } from './sources.ts';
 
 /**
  * Returns the completions for bash, one on each line. Each replaces the part of the word after the
@@ -46,10 +46,6 @@ function lineOf(before: string, { value, about }: Candidate): string {
   return `${before}${value}\t${about.replace(/\s+/g, ' ')}`;
 }
 
-function expandHome(file: string): string {
-  return file.replace(/^~(?=\/)/, homedir());
-}
-
 /** Returns the paths that begin with the typed text. Directories end with a slash. */
 function filesLike(typed: string, kind: Candidates['files']): string[] {
   if (kind === null) return [];
@@ -57,7 +53,7 @@ function filesLike(typed: string, kind: Candidates['files']): string[] {
   const [directory, begin] = [typed.slice(0, slash), typed.slice(slash)];
   const isWanted = (name: string): boolean =>
     kind === 'file' || unitTypes.some((type) => name.endsWith(`.${type}`));
-  const real = expandHome(directory);
+  const real = directory.replace(/^~(?=\/)/, homedir());
   try {
     return readdirSync(path.resolve(real), { withFileTypes: true })
       .filter(({ name }) => name.startsWith(begin) && (begin !== '' || !name.startsWith('.')))

@@ -1,3 +1,4 @@
+import type { Option } from 'commander';
 import { accessRoles, desiredStates, isDown, parseUnitName } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type {
@@ -10,7 +11,6 @@ import type {
   UnitStateBody,
   UpdatesBody,
 } from '@muster/protocol';
-import type { Option } from 'commander';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';
 import { counted, printable } from '../output/plain-text.ts';
@@ -105,7 +105,7 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   stop: [[units(({ desiredState }) => desiredState === 'launched')]],
   unload: [[units(({ desiredState }) => desiredState !== 'inactive')]],
   restart: [[units(({ desiredState }) => desiredState === 'launched')]],
-  scale: [['unit file', templates], []],
+  scale: [['unit file', units(({ name }) => parseUnitName(name).isTemplate)], []],
   destroy: [[units(() => true)]],
   plan: [['file']],
   apply: [['file']],
@@ -187,12 +187,6 @@ async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
   return all.filter(isStopped).map(unitCandidate);
 }
 
-async function templates(cluster: Cluster): Promise<readonly Candidate[]> {
-  return (await cluster.units())
-    .filter(({ name }) => parseUnitName(name).isTemplate)
-    .map(unitCandidate);
-}
-
 /** Returns the names of templates up to the `@`, so that the user can add an instance. */
 async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
   const templates = (await cluster.units()).filter(({ name }) => parseUnitName(name).isTemplate);
@@ -268,9 +262,9 @@ async function machines(
 
 function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): Source {
   return async (cluster) =>
-    (await cluster.absent()).filter(isWanted).map(({ id, units }) => {
-      return { value: id, about: `absent, ${units} ${units === 1 ? 'unit' : 'units'}` };
-    });
+    (await cluster.absent())
+      .filter(isWanted)
+      .map(({ id, units }) => ({ value: id, about: `absent, ${counted(units, 'unit')}` }));
 }
 
 function metadataKeys(ending: string): Source {

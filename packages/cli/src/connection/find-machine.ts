@@ -1,7 +1,8 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, MachineNamesBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { OperationError } from '../args/errors.ts';
+import { collect } from '../args/option-values.ts';
 
 type KnownMachine = MachineNamesBody['machines'][number];
 type NamedMachine = Pick<KnownMachine, 'id' | 'names'>;
@@ -13,11 +14,6 @@ export const machineWords = 'host name, address, or the beginning of the id';
 /** Adds the option --machine, which can be repeated. */
 export function withMachines(command: Command, description: string): Command {
   return command.option('--machine <machine>', `${description}: ${machineWords}`, collect);
-}
-
-/** Collects the values of an option that can be repeated. */
-export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
-  return [...(before ?? []), value];
 }
 
 /**

@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
-import { isUnavailable } from './is-unavailable.ts';
+import { realTimer } from '@muster/core';
 import type { Terminal } from '../output/terminal.ts';
+import { isUnavailable } from './api-errors.ts';
 
 export interface FollowPlan {
   readonly unit: string;
@@ -59,7 +59,7 @@ export async function followJournal(
     if (completeUntil === null || !isUnavailable(ended.why)) throw ended.why;
     if (!isOutageReported) terminal.printError(`-- ${ended.why.message}; trying again --`);
     isOutageReported = true;
-    await sleep(retryMs, undefined, { signal }).catch(() => {});
+    await realTimer.sleep(retryMs, signal);
     if (!isFixed) holder = (await findHolder(client, unit).catch(() => null)) ?? holder;
   }
 }
@@ -115,7 +115,7 @@ async function untilMoved(
 ): Promise<Ended> {
   let until = performance.now();
   while (!signal.aborted) {
-    await sleep(checkIntervalMs, undefined, { signal }).catch(() => {});
+    await realTimer.sleep(checkIntervalMs, signal);
     const now = performance.now();
     const to = signal.aborted ? null : await findHolder(client, unit).catch(() => null);
     if (to !== null && to !== holder) return { type: 'moved', until, to };

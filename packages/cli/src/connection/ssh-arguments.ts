@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { parseSeconds } from '../args/number-values.ts';
+import { parseSeconds } from '../args/option-values.ts';
 import { readSwitch } from '../args/read-arguments.ts';
 
 /** The options about ssh that every verb accepts. If one is absent, ssh_config(5) decides. */

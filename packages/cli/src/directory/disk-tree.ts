@@ -7,7 +7,10 @@ import type { FileTree, TreeEntry } from './file-tree.ts';
 
 /** Reads from the local disk. Links may point into `directories` and their git repositories. */
 export function diskTree(directories: readonly string[]): FileTree {
-  const roots = directories.filter((each) => existsSync(each)).map(rootOf);
+  const real = directories
+    .filter((each) => existsSync(each))
+    .map((each) => realpathSync.native(each));
+  const roots = real.map((each) => repositoryOf(each) ?? each);
   return {
     list,
     follow: (link) => {
@@ -40,12 +43,6 @@ function list(directory: string): TreeEntry[] {
 function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
   if (entry.isFile()) return 'file';
   return entry.isDirectory() ? 'directory' : 'other';
-}
-
-/** Returns the root of the directory's git repository, or the directory itself if it has none. */
-function rootOf(directory: string): string {
-  const real = realpathSync.native(directory);
-  return repositoryOf(real) ?? real;
 }
 
 /** Finds the root of the git repository around a resolved path, without running git. */

@@ -1,3 +1,4 @@
+import { groupBy } from '@muster/core';
 import type { UnitOption } from '@muster/core';
 import type { Place } from './problems.ts';
 
@@ -15,15 +16,7 @@ export interface PlacedOption extends UnitOption {
  * end of one file would reach into the next.
  */
 export function mergeOptions(files: readonly (readonly PlacedOption[])[]): PlacedOption[] {
-  const sections = new Map<string, PlacedOption[]>();
-  for (const options of files) {
-    for (const option of options) {
-      const group = sections.get(option.section);
-      if (group === undefined) sections.set(option.section, [option]);
-      else group.push(option);
-    }
-  }
-  return [...sections.values()].flat();
+  return [...groupBy(files.flat(), ({ section }) => section).values()].flat();
 }
 
 /**

@@ -3,10 +3,10 @@ import { gzipSync } from 'node:zlib';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { packFiles } from '@muster/files';
+import { treePairs } from '../projects/plan-files.ts';
 import { treeChangeLines } from './change-lines.ts';
 import { readTreeChanges } from './read-changes.ts';
 import type { TreeAccess } from './read-changes.ts';
-import { treePairs } from './tree-pairs.ts';
 
 /** By path. `-> TARGET` is a link, `#!…` is executable, and a path that ends with `/` is a folder. */
 type Contents = Readonly<Record<string, string>>;

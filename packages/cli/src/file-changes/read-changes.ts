@@ -1,4 +1,6 @@
+import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
@@ -9,7 +11,6 @@ import type { LocalTrees } from '../files/local-tree.ts';
 import { mostFiles } from './change-lines.ts';
 import { compareTrees, pairKey } from './compare-trees.ts';
 import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
-import { textDiff } from './text-diff.ts';
 
 /** Where the trees of a plan are. Those that are not local are read from the cluster. */
 export interface TreeAccess {
@@ -124,4 +125,19 @@ async function unpack(
     rest = rest.subarray(size);
   }
   return contents;
+}
+
+/** Limits the changed lines, because diff time grows with file length times changed lines. */
+const maxEditLength = 500;
+const timeout = 500;
+
+/**
+ * Returns the lines of a unified diff without context. Each hunk begins with `@@ line N`. Returns
+ * null if either content is binary, or if they have too little in common.
+ */
+export function textDiff(before: Buffer, after: Buffer): string[] | null {
+  if (![before, after].every((bytes) => isUtf8(bytes) && !bytes.includes(0))) return null;
+  const options = { context: 0, maxEditLength, timeout };
+  const patch = structuredPatch('', '', before.toString(), after.toString(), '', '', options);
+  return patch?.hunks.flatMap(({ newStart, lines }) => [`@@ line ${newStart}`, ...lines]) ?? null;
 }

@@ -1,16 +1,17 @@
 import { posix } from 'node:path';
+import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import type { ReadEntry } from 'tar/read-entry';
 import { entryOf, maxRulesBytes, rulesName } from './listing.ts';
 import type { Listed, Listing } from './listing.ts';
 import { SourceError } from './local-tree.ts';
 import { parseArchive, unfitArchive } from './parse-archive.ts';
+import type { Pieces } from './parse-archive.ts';
 import type { Progress } from './progress.ts';
 import { exceededLimit } from './read-tree.ts';
 import type { Spool } from './spool.ts';
 
-interface ArchiveOptions {
+export interface ArchiveOptions {
   readonly kind: 'archive' | 'download';
   readonly label: string;
   /** The folder to extract, or '' for the whole archive. */
@@ -38,7 +39,7 @@ const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
  * @throws {SourceError}
  */
 export async function archiveListing(
-  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  pieces: Pieces,
   { kind, label, folder, spool, progress }: ArchiveOptions,
 ): Promise<Listing> {
   const all = new Members(label);

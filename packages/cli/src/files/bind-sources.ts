@@ -1,4 +1,4 @@
-import { ApiError } from '@muster/client';
+import { nullFor } from '@muster/client';
 import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
 import {
   hostPaths,
@@ -125,10 +125,7 @@ export class SourceBinder {
       /^(?:EnvironmentFile|LoadCredential)/.test(source.option) &&
       writtenTree(file, source) === null;
     if (quadletTypeIn(file) !== null || !sources.every(wasIgnored)) return false;
-    const stored = await this.#reader.storedTrees().catch((error: unknown) => {
-      if (error instanceof ApiError && error.code === 'older-version') return null;
-      throw error;
-    });
+    const stored = await this.#reader.storedTrees().catch(nullFor('older-version'));
     const family = templateOf(unit) ?? unit;
     const users = stored?.flatMap(({ usedBy }) => usedBy) ?? [];
     const hasFiles = users.some(

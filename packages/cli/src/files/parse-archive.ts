@@ -1,12 +1,12 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { formatBytes } from '@muster/core';
-import { treeLimits } from '@muster/core/files';
 import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
+import { formatBytes } from '@muster/core';
+import { treeLimits } from '@muster/core/files';
 import { SourceError } from './local-tree.ts';
 
-type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** Callbacks for parsing an archive. If one throws, parsing stops. */
 interface Handlers {

@@ -8,6 +8,7 @@ import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
+import type { ArchiveOptions } from './archive-listing.ts';
 import { diskOrigin } from './disk-listing.ts';
 import { download, downloadListing } from './download.ts';
 import { isOfFinder } from './ignore-rules.ts';
@@ -15,6 +16,7 @@ import { entryOf } from './listing.ts';
 import type { Listing, Origin } from './listing.ts';
 import { changedText, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
+import type { Pieces } from './parse-archive.ts';
 import { Progress } from './progress.ts';
 import { readTree } from './read-tree.ts';
 import { nullIfForbidden } from './send-trees.ts';
@@ -197,12 +199,8 @@ export class SourceReader {
   }
 
   async #unpack(
-    pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-    what: {
-      readonly kind: 'archive' | 'download';
-      readonly label: string;
-      readonly folder: string;
-    },
+    pieces: Pieces,
+    what: Pick<ArchiveOptions, 'kind' | 'label' | 'folder'>,
   ): Promise<Listing> {
     const { archiveListing } = await import('./archive-listing.ts');
     return archiveListing(pieces, { ...what, spool: this.#spool, progress: this.#progress });

@@ -1,13 +1,54 @@
-const group = 'Access:';
+/** The help of the verbs about names, routes and credentials. */
+export const discoveryHelp = {
+  names: {
+    details:
+      'A unit that says on which port it listens has a name in /etc/hosts of every machine: db.muster for db.service, and web.muster and 1.web.muster for web@1.service.',
+    examples: [
+      ['names -o wide', 'also lists the name of each instance, and whether it is up'],
+      ['names -o hosts', 'prints the lines for a hosts file'],
+    ],
+  },
+  routes: {
+    details:
+      'A service with Route= gets requests from the unit with Proxy=haproxy. UP counts its copies. PROXIES counts the proxies that are up and have loaded the host and its certificate. Lines below the table say what is missing, and why.',
+    examples: [
+      ['routes -o wide', 'also lists the address and port of each copy'],
+      ['routes --ca', 'prints the CA that clients need for Certificates=internal'],
+    ],
+  },
+  credential: {
+    examples: [['credential set db-password', 'asks for a value and stores it']],
+  },
+  'credential set': {
+    details:
+      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. If a unit with a check fails first, the previous value comes back. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
+    examples: [
+      ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
+      ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
+      ['credential set route-tls.shop shop.pem', 'gives the proxy a key with its chain'],
+    ],
+  },
+  'credential undo': {
+    details: 'One previous value is kept, so a second undo brings the newer value back.',
+    examples: [['credential undo db-password', 'takes a wrong value back']],
+  },
+  'credential discard': {
+    examples: [['credential discard db-password', 'forgets the value before the present one']],
+  },
+  'credential list': {
+    examples: [['credential list', 'shows who set each credential, and which units use it']],
+  },
+  'credential remove': {
+    examples: [['credential remove db-password', 'removes it from the cluster']],
+  },
+} as const;
 
-/** The part of `verbHelp` about tokens, logins and certificates. */
+/** The help of the verbs about tokens, logins and certificates. */
 export const accessHelp = {
   token: {
-    group,
     examples: [['token create admin kim', 'prints the command with which kim logs in']],
   },
   'token create': {
-    group,
     details:
       'A token is shown only once, and works any number of times until it expires. Tokens for admins and servers give root on every machine. Readers see lists, events and metrics, but no unit files or journals.',
     examples: [
@@ -15,14 +56,12 @@ export const accessHelp = {
       ['token create worker --valid 7d', 'prints a join command that works for a week'],
     ],
   },
-  'token list': { group, examples: [['token list', 'shows their ids, but not their secrets']] },
+  'token list': { examples: [['token list', 'shows their ids, but not their secrets']] },
   'token revoke': {
-    group,
     details: 'Certificates that were issued for it stay valid.',
     examples: [['token revoke 3f9a1c0b77de', 'revokes the token with this id']],
   },
   login: {
-    group,
     details:
       'The token is sent only to a server of its own cluster. The files are written to ~/.config/muster/clusters, and the cluster is selected. The certificate lasts a year, and is renewed when you use it after six months.',
     examples: [
@@ -32,7 +71,6 @@ export const accessHelp = {
     ],
   },
   context: {
-    group,
     details:
       "The selected cluster is used if there is no --endpoint, --cluster or MUSTER_ENDPOINT, and you cannot use this machine's socket.",
     examples: [
@@ -40,10 +78,9 @@ export const accessHelp = {
       ['context staging', 'selects a cluster'],
     ],
   },
-  certificate: { group, examples: [['certificate list', 'shows who has access']] },
-  'certificate list': { group, examples: [['certificate list -o json', 'prints them as JSON']] },
+  certificate: { examples: [['certificate list', 'shows who has access']] },
+  'certificate list': { examples: [['certificate list -o json', 'prints them as JSON']] },
   'certificate revoke': {
-    group,
     details:
       'All machines refuse the certificates with this name, and close their connections. Tokens with this name are revoked too. For a machine it asks first.',
     examples: [['certificate revoke kim', 'locks kim out, on all computers']],

@@ -1,10 +1,11 @@
 import type { Context } from '../connection/context.ts';
 import { machineLabels } from '../output/machine-label.ts';
-import { machinesFor, statesOf } from './list-filters.ts';
-import { chooseColumns } from './list.ts';
 import { selectUnits } from '../units/select-units.ts';
+import { statesOf } from './list-filters.ts';
+import { chooseColumns } from './list.ts';
 import { emptyGroup, groupColumns, groupNameOf, groupsOf } from './unit-groups.ts';
 import type { UnitGroup } from './unit-groups.ts';
+import { fetchOtherBodies } from './unit-list.ts';
 import type { ListOfStates, UnitListOptions } from './unit-list.ts';
 import { unitRows } from './unit-rows.ts';
 
@@ -25,13 +26,7 @@ export function groupList(
   const showsMachines = chooseColumns(defaultColumns, options, programName).includes('places');
   const wantedStates = statesOf(options);
   return {
-    others: async (client) => {
-      const [machines, units] = await Promise.all([
-        machinesFor(client, showsMachines, options),
-        client.units(),
-      ]);
-      return { ...machines, units };
-    },
+    others: (client) => fetchOtherBodies(client, options, showsMachines, true),
     select: (states, { machines, chosenIds, units }) => {
       const rows = unitRows(
         { ...states, units },

@@ -1,8 +1,9 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
-import { collect, findMachines, withMachines } from '../connection/find-machine.ts';
+import { collect } from '../args/option-values.ts';
+import { findMachines, withMachines } from '../connection/find-machine.ts';
 
 export interface FilterOptions {
   /** The names of machines as the user typed them. */

@@ -1,11 +1,11 @@
-import type { Command } from 'commander';
 import { Option } from 'commander';
-import type { Context } from '../connection/context.ts';
+import type { Command } from 'commander';
 import { OperationError, UsageError } from '../args/errors.ts';
-import { printData } from '../output/print-data.ts';
 import type { ProgramName } from '../args/program-name.ts';
+import type { Context } from '../connection/context.ts';
+import { outputOption, printData } from '../output/print-data.ts';
 import { formatTabTable } from '../output/tab-table.ts';
-import { formatTable } from '../output/table.ts';
+import { cellText, formatTable } from '../output/table.ts';
 import type { Cell } from '../output/table.ts';
 
 type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
@@ -41,11 +41,7 @@ export class FieldsOption extends Option {
 /** Adds the options that all lists have. @param fields - the names of the columns */
 export function withListOptions(command: Command, fields: readonly string[]): Command {
   return command
-    .addOption(
-      new Option('-o, --output <format>', 'output format')
-        .choices(['table', 'wide', 'json', 'yaml', 'name'])
-        .default('table'),
-    )
+    .addOption(outputOption(['table', 'wide', 'json', 'yaml', 'name']))
     .addOption(new FieldsOption(fields))
     .option('-l, --full', 'do not shorten machine ids and hashes')
     .option('--no-legend', 'do not print the header');
@@ -117,12 +113,11 @@ export function tableLines<T>(
     : null;
   const lines =
     programName === 'fleetctl'
-      ? formatTabTable([...(header === null ? [] : [header]), ...rows.map(plainRow)])
+      ? formatTabTable([
+          ...(header === null ? [] : [header]),
+          ...rows.map((row) => row.map(cellText)),
+        ])
       : formatTable(header, rows, terminal.hasColour);
   const headerLines = header === null ? 0 : 1;
   return { header: lines.slice(0, headerLines), rows: lines.slice(headerLines) };
-}
-
-function plainRow(row: readonly Cell[]): string[] {
-  return row.map((cell) => (typeof cell === 'string' ? cell : cell.text));
 }

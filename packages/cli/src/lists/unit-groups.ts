@@ -1,8 +1,9 @@
 import { activityOf, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
+import { counted } from '../output/plain-text.ts';
+import type { Cell } from '../output/table.ts';
 import type { Columns } from './list.ts';
 import { isWell } from './unit-rows.ts';
-import type { Cell } from '../output/table.ts';
 
 /**
  * All instances of a template, or a single unit that is not an instance. The numbers count units.
@@ -70,10 +71,10 @@ export function groupsOf(
 
 /** Returns a group without units. */
 export function emptyGroup(group: string): UnitGroup {
-  return summary(group, undefined);
+  return summary(group);
 }
 
-function summary(group: string, members: Members | undefined): UnitGroup {
+function summary(group: string, members?: Members): UnitGroup {
   const { units, states, pending } = members ?? { units: [], states: [], pending: [] };
   const wanted = new Set(
     units.filter(({ desiredState }) => desiredState !== 'inactive').map(({ name }) => name),
@@ -126,8 +127,7 @@ export function templateLine(
     failure,
     unhealthy = 0,
   } = group;
-  const count = machines.length;
-  const where = active === 0 ? '' : `, on ${count} ${count === 1 ? 'machine' : 'machines'}`;
+  const where = active === 0 ? '' : `, on ${counted(machines.length, 'machine')}`;
   const parts = [
     `${active} of ${wanted} instances are active${where}`,
     ...(failed === unhealthy ? [] : [`${failed - unhealthy} failed`]),

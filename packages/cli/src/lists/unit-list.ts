@@ -8,6 +8,7 @@ import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
 import { emptyRow, unitColumns, unitRows, whyNotUp } from './unit-rows.ts';
 import type { UnitRow } from './unit-rows.ts';
+import type { WatchPlan } from './watch-list.ts';
 
 export interface UnitListOptions extends ListOptions, FilterOptions {
   readonly all?: boolean;
@@ -20,22 +21,30 @@ interface OtherBodies extends ListMachines {
   readonly units: readonly UnitBody[] | null;
 }
 
+/** Fetches the machines and units that a list needs besides the states. */
+export async function fetchOtherBodies(
+  client: ApiClient,
+  options: FilterOptions,
+  showsMachines: boolean,
+  needsUnits: boolean,
+): Promise<OtherBodies> {
+  const [machines, units] = await Promise.all([
+    machinesFor(client, showsMachines, options),
+    needsUnits ? client.units() : null,
+  ]);
+  return { ...machines, units };
+}
+
 /** Defines how `list-units` fetches, filters and identifies its rows for one command line. */
-export interface ListOfStates<T> {
+export interface ListOfStates<T> extends Pick<WatchPlan<T>, 'keyOf' | 'goneOf'> {
   readonly others: (client: ApiClient) => Promise<OtherBodies>;
   readonly select: (
     states: StatesBody,
     others: OtherBodies,
   ) => { readonly columns: Columns<T>; readonly items: readonly T[] };
-  /** Identifies an item while its other fields change. */
-  readonly keyOf: (item: T) => string;
-  /** Returns the item that --watch shows once for an item that has disappeared. */
-  readonly goneOf: (item: T) => T;
 }
 
-export const unitFields = Object.keys(
-  unitColumns(() => '', { output: 'table', legend: true }).cells,
-);
+export const unitFields = Object.keys(unitColumns(() => '', {}).cells);
 
 /**
  * Lists units with one row for each machine that has the unit.
@@ -55,13 +64,7 @@ export function unitList(
   const isAskedFor = options.all === true || wantedStates?.has('pending') === true;
   const showsPending = programName !== 'fleetctl' && (isForPeople || isAskedFor);
   return {
-    others: async (client) => {
-      const [machines, units] = await Promise.all([
-        machinesFor(client, showsMachines, options),
-        options.all === true ? client.units() : null,
-      ]);
-      return { ...machines, units };
-    },
+    others: (client) => fetchOtherBodies(client, options, showsMachines, options.all === true),
     select: ({ states, pending }, { machines, chosenIds, units }) => {
       const items = unitRows(
         { states, units, pending: showsPending ? pending : [] },

@@ -1,9 +1,10 @@
 import { activityOf, checkNote, isDown, isServing } from '@muster/core';
 import { keptNote } from '@muster/core/recovery';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
-import type { Columns, ListOptions } from './list.ts';
-import { filterByUnit } from '../units/select-units.ts';
+import { compareNames } from '../directory/file-names.ts';
 import type { Cell } from '../output/table.ts';
+import { filterByUnit } from '../units/select-units.ts';
+import type { Columns, ListOptions } from './list.ts';
 
 /**
  * A row of list-units. It is a unit's state on a machine. If there is no state yet, its fields are
@@ -101,12 +102,8 @@ function withMissing(
     for (const { machine } of places) add(emptyRow(name, machine));
   }
   return [...rows.values()].sort(
-    (a, b) => compare(a.unit, b.unit) || compare(a.machine ?? '', b.machine ?? ''),
+    (a, b) => compareNames(a.unit, b.unit) || compareNames(a.machine ?? '', b.machine ?? ''),
   );
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /**
@@ -115,7 +112,7 @@ function compare(a: string, b: string): number {
  */
 export function unitColumns(
   machineOf: (id: string) => string,
-  { full }: ListOptions,
+  { full }: Pick<ListOptions, 'full'>,
   showsFailures = false,
 ): Columns<UnitRow> {
   return {

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Context } from '../connection/context.ts';
+import { realTimer } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { isUnavailable } from '../connection/api-errors.ts';
+import type { Context } from '../connection/context.ts';
+import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { tableLines } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 /** The contents of the list at one revision. */
 interface ListSnapshot<T> {
@@ -52,7 +52,7 @@ async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal)
   /** The service that was last reported as unresponsive, or null if both respond. */
   let silentService: 'musterd' | 'etcd' | null = null;
   while (!signal.aborted) {
-    const pause = sleep(minIntervalMs, undefined, { signal }).catch(() => {});
+    const pause = realTimer.sleep(minIntervalMs, signal);
     try {
       const snapshot = await plan.read(revision ?? 0, signal);
       const isStale = snapshot.silentSince !== null;

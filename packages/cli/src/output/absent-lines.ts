@@ -1,4 +1,5 @@
 import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
+import { counted } from './plain-text.ts';
 
 /** The maximum number of units that are listed for a machine. */
 const maxListedUnits = 10;
@@ -62,6 +63,5 @@ export function lossLines(
 }
 
 function countOf(units: number): string {
-  if (units === 0) return 'no units';
-  return units === 1 ? '1 unit' : `${units} units`;
+  return units === 0 ? 'no units' : counted(units, 'unit');
 }

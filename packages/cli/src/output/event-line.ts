@@ -2,13 +2,14 @@ import { conditionOf, isServing } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 import { paintCell } from './table.ts';
 import type { Cell } from './table.ts';
+import { localIso } from './time-text.ts';
 
 const timeWidth = '2006-01-02T15:04:05.000+01:00'.length;
 const typeWidth = 'metadata-changed'.length;
 
 /** Formats an event as one line: local time, type and text. */
 export function eventLine(event: EventBody, hasColour: boolean): string {
-  const time = event.time === null ? '-' : localTime(new Date(event.time));
+  const time = event.time === null ? '-' : localIso(event.time);
   const type = paintCell(typeCell(event), typeWidth, hasColour);
   return `${time.padEnd(timeWidth)}  ${type}  ${event.text}`;
 }
@@ -33,13 +34,4 @@ function typeCell(event: EventBody): Cell {
   const { to } = event.details;
   if (to !== null && conditionOf(to, null) === 'failed') return { text, colour: 'red' };
   return isServing(to) ? { text, colour: 'green' } : text;
-}
-
-/** Formats a time as ISO 8601, with milliseconds and the offset of the local time zone. */
-function localTime(date: Date): string {
-  const offset = -date.getTimezoneOffset();
-  const local = new Date(date.getTime() + offset * 60_000).toISOString().slice(0, -1);
-  const digits = (n: number): string => String(n).padStart(2, '0');
-  const size = Math.abs(offset);
-  return `${local}${offset < 0 ? '-' : '+'}${digits(Math.floor(size / 60))}:${digits(size % 60)}`;
 }

@@ -1,5 +1,5 @@
 import type { JournalEntry, JournalLine } from '@muster/protocol';
-import { localDay, localMinute } from './local-time.ts';
+import { localDay, localIso, localMinute } from './time-text.ts';
 
 export const mergedFormats = ['short', 'short-iso', 'cat', 'json'];
 
@@ -67,9 +67,7 @@ function hex(character: string): string {
 }
 
 function timeText(ms: number, format: string): string {
-  const date = new Date(ms);
-  const aheadMs = -date.getTimezoneOffset() * 60_000;
-  const local = new Date(ms + aheadMs).toISOString().slice(0, 19);
-  if (format === 'short') return `${months[date.getMonth()]} ${local.slice(8).replace('T', ' ')}`;
-  return `${local}${aheadMs < 0 ? '-' : '+'}${new Date(Math.abs(aheadMs)).toISOString().slice(11, 16)}`;
+  const iso = localIso(ms);
+  if (format !== 'short') return iso.replace(/\.\d+/, '');
+  return `${months[new Date(ms).getMonth()]} ${iso.slice(8, 19).replace('T', ' ')}`;
 }

@@ -5,11 +5,14 @@ export interface DataOptions {
   readonly output: 'text' | 'json' | 'yaml';
 }
 
+/** Creates the option -o. The first of the formats is the default. */
+export function outputOption(formats: readonly string[], description = 'output format'): Option {
+  return new Option('-o, --output <format>', description).choices(formats).default(formats[0]);
+}
+
 /** The option -o of verbs that print text rather than a table. */
 export function dataOption(): Option {
-  return new Option('-o, --output <format>', 'output format')
-    .choices(['text', 'json', 'yaml'])
-    .default('text');
+  return outputOption(['text', 'json', 'yaml']);
 }
 
 export async function printData(

@@ -19,7 +19,7 @@ export function formatTable(
   // Lists can have tens of thousands of rows. These plain loops take half the time of iterators.
   for (const row of all) {
     for (let i = 0; i < row.length; i += 1) {
-      widths[i] = Math.max(widths[i] ?? 0, textOf(row[i] ?? '').length);
+      widths[i] = Math.max(widths[i] ?? 0, cellText(row[i] ?? '').length);
     }
   }
   return all.map((row) => {
@@ -33,13 +33,13 @@ export function formatTable(
   });
 }
 
-function textOf(cell: Cell): string {
+export function cellText(cell: Cell): string {
   return typeof cell === 'string' ? cell : cell.text;
 }
 
 /** Returns the text in its colour, padded to the width. */
 export function paintCell(cell: Cell, width: number, hasColour: boolean): string {
-  const text = textOf(cell);
+  const text = cellText(cell);
   if (typeof cell === 'string' || !hasColour) return text.padEnd(width);
   const padding = ' '.repeat(Math.max(0, width - text.length));
   return `\x1b[${codes[cell.colour]}m${text}\x1b[0m${padding}`;

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { realTimer } from '@muster/core';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { isUnavailable } from '../connection/api-errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { untilInterrupted } from './until-interrupted.ts';
 
@@ -17,16 +17,21 @@ interface Answer {
   readonly silentSince?: number;
 }
 
-/** An operation that the cluster carries out by itself, such as a drain or a rollout. */
-export interface Operation<A extends Answer> {
+/** The input that all functions have in common which wait for an operation. */
+export interface WaitContext {
   /** The etcd revision at which the operation began. Older responses are ignored. */
   readonly revision: number;
+  /** The value of --timeout, in seconds. */
+  readonly timeout: number | undefined;
+  readonly terminal: Terminal;
+}
+
+/** An operation that the cluster carries out by itself, such as a drain or a rollout. */
+export interface Operation<A extends Answer> extends Omit<WaitContext, 'terminal'> {
   /** Polls the status. `known` is the revision to wait past, or 0 for an immediate response. */
   readonly ask: (known: number, signal: AbortSignal) => Promise<A>;
   /** Shows the progress in a response, and returns whether the wait is over. */
   readonly isOver: (answer: A) => boolean;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
   /** How long requests may keep failing before the error is thrown. The default is a minute. */
   readonly patienceMs?: number;
   /** If --timeout expires during an outage, throw the request's error instead of timing out. */
@@ -111,8 +116,7 @@ async function askUntilOver<A extends Answer>(
     if (outage !== null) onOutage({ ...outage, isNew: !isOutage });
     isOutage = outage !== null;
     const restMs = isOutage ? retryMs : pauseMs(performance.now() - askedAt);
-    // The pause rejects only when the signal aborts.
-    await sleep(Math.max(0, restMs), undefined, { signal }).catch(() => {});
+    await realTimer.sleep(Math.max(0, restMs), signal);
   }
   if (failing !== null && operation.throwsAtLimit && !interrupt.aborted) throw failing.error;
   return { result: 'timed-out', last };

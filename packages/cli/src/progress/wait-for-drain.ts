@@ -2,8 +2,8 @@ import type { ApiClient } from '@muster/client';
 import type { DrainBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import type { Terminal } from '../output/terminal.ts';
 import { followToEnd, messageIntervalMs, politePauseMs } from './follow.ts';
+import type { WaitContext } from './follow.ts';
 
 /** Poll faster for this long, because most drains finish quickly and a pause would be noticed. */
 const shortDrainMs = 10_000;
@@ -12,14 +12,9 @@ const shortPauseMs = 50;
 const manyUnits = 50;
 const longPauseMs = 1500;
 
-interface Waiting {
+interface Waiting extends WaitContext {
   readonly machine: string;
-  /** The revision of etcd at which the drain began. */
-  readonly revision: number;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
   readonly nameOf: (id: string) => string;
-  readonly terminal: Terminal;
   /** Whether progress output is suppressed. */
   readonly isQuiet: boolean;
 }
@@ -30,7 +25,7 @@ interface Waiting {
  * @throws {InterruptedError}
  */
 export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {
-  const { machine, revision, timeout, nameOf, terminal } = waiting;
+  const { machine, revision, timeout, nameOf } = waiting;
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
   const shortUntil = performance.now() + shortDrainMs;
   let toGo = 0;
@@ -40,9 +35,7 @@ export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<Drain
       return politePauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined);
     },
     throwsAtLimit: true,
-    revision,
-    timeout,
-    terminal,
+    ...waiting,
     ask: () => client.drainStatus(machine, { afterRevision: revision }),
     isOver: (drain) => {
       show?.(drain);

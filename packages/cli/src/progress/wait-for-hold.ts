@@ -1,15 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import type { RestoreBody } from '@muster/protocol';
-import type { Terminal } from '../output/terminal.ts';
 import { followToEnd } from './follow.ts';
-
-interface Waiting {
-  /** Responses older than this etcd revision are ignored. */
-  readonly revision: number;
-  readonly terminal: Terminal;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
-}
+import type { WaitContext } from './follow.ts';
 
 export function isOnHold({ restore }: RestoreBody): boolean {
   return restore !== null && restore.hold !== 'over';
@@ -19,7 +11,7 @@ export function isOnHold({ restore }: RestoreBody): boolean {
  * Waits until the hold after a restore is over.
  * @throws {OperationError} if it takes longer than the limit @throws {InterruptedError}
  */
-export function waitForEndOfHold(client: ApiClient, waiting: Waiting): Promise<RestoreBody> {
+export function waitForEndOfHold(client: ApiClient, waiting: WaitContext): Promise<RestoreBody> {
   return followToEnd({
     ...waiting,
     ask: (known, signal) => client.restoreAfter(known, signal),

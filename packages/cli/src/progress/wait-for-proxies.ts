@@ -8,8 +8,8 @@ import type { Waiting } from './wait-for-restarts.ts';
 type Loading = NonNullable<RestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
 
-/** The default timeout in seconds. A proxy batches changes for 5 s, and may defer 60 s more. */
-const defaultTimeout = 75;
+/** The default wait. A proxy batches changes for 5 s, and may defer a reload for up to 60 s. */
+export const proxyTimeoutSeconds = 75;
 
 /**
  * Waits until the present proxies have loaded a credential, or says why none does.
@@ -17,7 +17,7 @@ const defaultTimeout = 75;
  * @throws {InterruptedError}
  */
 export async function waitForProxies(name: string, waiting: Waiting): Promise<void> {
-  const { revision, print, terminal, timeout = defaultTimeout } = waiting;
+  const { revision, print, terminal, timeout = proxyTimeoutSeconds } = waiting;
   let status = 'waiting for musterd';
   let saidAt = performance.now();
   await followToEnd({

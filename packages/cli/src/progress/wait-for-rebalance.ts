@@ -2,17 +2,12 @@ import type { ApiClient } from '@muster/client';
 import type { RebalanceBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { movingLine } from '../output/rebalance-lines.ts';
-import type { Terminal } from '../output/terminal.ts';
 import { followToEnd } from './follow.ts';
+import type { WaitContext } from './follow.ts';
 
 type End = RebalanceBody['end'];
 
-interface Waiting {
-  /** The revision of etcd at which the rebalance began. */
-  readonly revision: number;
-  readonly terminal: Terminal;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
+interface Waiting extends WaitContext {
   readonly machineOf: (id: string) => string;
   readonly printLine: (line: string) => void;
 }

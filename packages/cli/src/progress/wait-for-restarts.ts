@@ -1,18 +1,13 @@
 import type { RestartsBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { RestartProgress } from './restart-progress.ts';
 import { followToEnd, messageIntervalMs } from './follow.ts';
+import type { WaitContext } from './follow.ts';
+import { RestartProgress } from './restart-progress.ts';
 
-export interface Waiting {
-  /** The revision of etcd at which the value was stored. */
-  readonly revision: number;
+export interface Waiting extends WaitContext {
   readonly ask: () => Promise<RestartsBody>;
   readonly print: (line: string) => void;
-  readonly terminal: Terminal;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
 }
 
 /**

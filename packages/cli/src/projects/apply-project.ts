@@ -2,15 +2,15 @@ import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { AppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
+import { isUnavailable } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
 import { storeWithTrees } from '../files/file-binder.ts';
 import { confirm } from '../output/confirm.ts';
+import { nameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { counted, printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { heldNotice } from '../units/change-units.ts';
-import { cutRequestsWarning } from './cut-requests.ts';
 import { FailedRuns, stuckText } from './failed-runs.ts';
 import type { LocatedPlan } from './located-plan.ts';
 import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
@@ -38,10 +38,10 @@ type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' |
 /** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
 export async function applyProject(
   context: Context,
-  client: ApiClient,
   change: ProjectChange,
   options: ApplyOptions,
 ): Promise<void> {
+  const client = context.connect();
   const planned = await fetchPlan(context.terminal, client, change, options);
   const isHeld = planned.plan.isHeld === true;
   const block = options.block && !isHeld;
@@ -202,4 +202,24 @@ async function printResult(
   rollout: RolloutBody | null = null,
 ): Promise<void> {
   if (output !== 'text') await printData(terminal, output, { result, plan, rollout });
+}
+
+const eventsTimeoutMs = 5_000;
+
+/** Returns a warning if stopping any of these units cut off requests since an etcd revision. */
+export async function cutRequestsWarning(
+  client: Pick<ApiClient, 'events'>,
+  units: ReadonlySet<string>,
+  revision: number,
+): Promise<string | null> {
+  const cut = new Set<string>();
+  const query = { after: String(revision), follow: false, types: ['requests-cut'] } as const;
+  try {
+    for await (const line of client.events(query, AbortSignal.timeout(eventsTimeoutMs)))
+      if (line.type === 'event' && units.has(line.event.unit ?? '')) cut.add(line.event.unit ?? '');
+  } catch {
+    // The warning is optional, and an older musterd does not know this event type.
+  }
+  if (cut.size === 0) return null;
+  return `warning: ${nameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;
 }

@@ -1,9 +1,9 @@
 import { parseIfValid, templateOf } from '@muster/core';
-import { mayHaveTrees } from '@muster/core/files';
+import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
 import type { ProjectRequest } from '@muster/protocol';
 import type { TreePair } from '../file-changes/compare-trees.ts';
 import type { TreeAccess } from '../file-changes/read-changes.ts';
-import { treePairs } from '../file-changes/tree-pairs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
 
 /** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
@@ -59,4 +59,25 @@ export function withoutContents(plan: LocatedPlan): LocatedPlan {
 function pairsOfNew(text: string): TreePair[] {
   const options = parseIfValid(text)?.options ?? [];
   return treePairs(options.map(({ section, value }) => ({ section, before: [], after: [value] })));
+}
+
+interface OptionValues {
+  readonly section: string;
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+}
+
+/** Extracts the old and new tree of each destination from the changed options of a unit. */
+export function treePairs(options: readonly OptionValues[]): TreePair[] {
+  const lines = options.filter(({ section }) => section === filesSection);
+  const olds = byPlace(lines.flatMap(({ before }) => before));
+  const news = byPlace(lines.flatMap(({ after }) => after));
+  return [...new Set([...news.keys(), ...olds.keys()])]
+    .map((place) => ({ place, before: olds.get(place) ?? null, after: news.get(place) ?? null }))
+    .filter(({ before, after }) => before !== after);
+}
+
+function byPlace(values: readonly string[]): Map<string, Digest> {
+  const lines = values.flatMap((value) => readTreeLine(value) ?? []);
+  return new Map(lines.map(({ place, digest }) => [place, digest]));
 }

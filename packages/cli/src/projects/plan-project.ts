@@ -2,7 +2,7 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ProjectRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { explainOldVersion } from '../connection/assert-current.ts';
+import { explainOldVersion } from '../connection/api-errors.ts';
 import { loadSending } from '../files/file-binder.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import type { MissingFiles } from '../files/send-trees.ts';

@@ -1,8 +1,7 @@
-import type { ProjectRequest } from '@muster/protocol';
 import type { Command } from 'commander';
+import type { ProjectRequest } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { parseCount } from '../args/number-values.ts';
-import { parseProject } from '../args/project-value.ts';
+import { parseCount, parseProject } from '../args/option-values.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { dataOption } from '../output/print-data.ts';

@@ -2,15 +2,14 @@ import { nullFor } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import type { RetryBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { explainOldVersion } from '../connection/assert-current.ts';
+import { explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { unitNameOf } from '../directory/file-names.ts';
 import { machineLabels } from '../output/machine-label.ts';
 import { printData } from '../output/print-data.ts';
 import type { DataOptions } from '../output/print-data.ts';
-import { waitLimitMs } from '../progress/block-options.ts';
+import { openReporter, waitLimitMs } from '../progress/change-options.ts';
 import type { WaitOptions } from '../progress/follow.ts';
-import { openReporter } from '../progress/report-option.ts';
 import { waitForUnits } from '../units/wait-for-units.ts';
 import { followRollout } from './apply-project.ts';
 
@@ -45,9 +44,9 @@ export async function retryRollout(
   } else if (!isFollowed) await printData(terminal, options.output, retry);
   if (!isFollowed) return;
   if (number === undefined) {
-    const output = { terminal, reporter: await openReporter(context, options) };
+    const output = { client, terminal, reporter: await openReporter(context, options) };
     const wait = { units, afterRevision: revision, limitMs: waitLimitMs(options) };
-    await waitForUnits(client, output, { ...wait, until: 'launched', rolling: true });
+    await waitForUnits(output, { ...wait, until: 'launched', rolling: true });
     return;
   }
   const machineOf = machineLabels(await client.machines(), false);

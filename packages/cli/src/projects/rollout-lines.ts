@@ -1,10 +1,10 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
 import { groupsOf, nameList } from '../output/fold-names.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { printable, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { Cell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
 type Summary = ProjectsBody['projects'][number];
 type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;

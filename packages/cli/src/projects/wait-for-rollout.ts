@@ -1,20 +1,17 @@
 import { nullFor, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { isUnavailable } from '../connection/api-errors.ts';
 import { follow } from '../progress/follow.ts';
+import type { WaitContext } from '../progress/follow.ts';
 import type { RolloutProgress } from './rollout-progress.ts';
 
-export interface RolloutWait {
+export interface RolloutWait extends Omit<WaitContext, 'terminal'> {
   readonly project: string;
   /** The number of the project revision to wait for. */
   readonly number: number;
-  /** An etcd revision at which that project revision is already stored. */
-  readonly revision: number;
   /** If true, the rollout is done when the project no longer exists. */
   readonly isDestroying: boolean;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
   /** How long musterd or etcd may be unavailable. If absent, the default of `follow` applies. */
   readonly patienceMs?: number;
   readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;

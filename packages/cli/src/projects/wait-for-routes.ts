@@ -5,18 +5,14 @@ import type { RoutesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
-import type { Terminal } from '../output/terminal.ts';
 import { followToEnd } from '../progress/follow.ts';
+import type { WaitContext } from '../progress/follow.ts';
+import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
 
-interface RoutesWait {
-  readonly terminal: Terminal;
+interface RoutesWait extends WaitContext {
   readonly client: Pick<ApiClient, 'routes'>;
   readonly project: string;
   readonly machineOf: (id: string) => string;
-  /** A revision of etcd at which the rollout is done. */
-  readonly revision: number;
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
 }
 
 interface Verdict {
@@ -28,9 +24,6 @@ interface Verdict {
   readonly uncertified: readonly string[];
 }
 
-/** The default timeout in seconds. A proxy batches changes for 5 s, and may defer 60 s more. */
-const defaultTimeout = 75;
-
 /**
  * Waits until the proxies serve the routes of a project whose rollout is done.
  * @returns whether the project has routes
@@ -38,7 +31,7 @@ const defaultTimeout = 75;
  * @throws {InterruptedError}
  */
 export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
-  const { terminal, client, project, machineOf, timeout = defaultTimeout } = wait;
+  const { terminal, client, project, machineOf, timeout = proxyTimeoutSeconds } = wait;
   const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
   const done = `the units of ${project} are up`;
   const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>

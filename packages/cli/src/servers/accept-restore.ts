@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { startsUnit } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { assertCurrent } from '../connection/assert-current.ts';
+import { assertCurrent } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
@@ -56,7 +56,7 @@ export async function acceptRestore(
     for (const line of lines) terminal[output === 'text' ? 'print' : 'printError'](line);
   };
   const run = { ...context, client: context.connect(), options, say };
-  assertCurrent(context, run.client);
+  assertCurrent(context);
   // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;

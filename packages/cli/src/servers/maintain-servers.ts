@@ -1,7 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { explainOldVersion } from '../connection/assert-current.ts';
+import { explainOldVersion } from '../connection/api-errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { followToEnd } from '../progress/follow.ts';
 

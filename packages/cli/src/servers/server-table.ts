@@ -12,10 +12,10 @@ import {
   votesPhrase,
 } from '@muster/core/recovery';
 import type { ServersBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
 import { machineLabel } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Cell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
 type Server = ServersBody['servers'][number];
 type Health = NonNullable<Server['health']>;

@@ -6,7 +6,7 @@ import type { ApiClient } from '@muster/client';
 import { treesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
+import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { readDirectories } from '../directory/read-directory.ts';
 import { loadSending, storeWithTrees } from '../files/file-binder.ts';
@@ -56,11 +56,8 @@ const noteVersion = 2;
  * Applies a commit. If its units are those of the last sync, it only reports the drift, unless
  * `reset` is set. During the hold after a restore, it first waits for the hold to end.
  */
-export async function syncProject(
-  context: Context,
-  client: ApiClient,
-  options: SyncOptions,
-): Promise<void> {
+export async function syncProject(context: Context, options: SyncOptions): Promise<void> {
+  const client = context.connect();
   try {
     await syncOnce(context, client, options);
   } catch (error) {
@@ -79,15 +76,13 @@ function isHeldError(error: unknown): error is ApiError {
 
 async function syncOnce(context: Context, client: ApiClient, options: SyncOptions): Promise<void> {
   const { projects } = await client.projects().catch(explainOldVersion);
-  assertCurrent(context, client);
+  assertCurrent(context);
   const directory = mkdtempSync(path.join(tmpdir(), 'muster-sync-'));
   const limit = AbortSignal.timeout(Math.ceil((options.timeout ?? defaultTimeoutSeconds) * 1000));
   try {
     const isInterrupted = await untilInterrupted((signal) => {
-      return follow(
-        { ...context, client, options, projects, signal },
-        new Git(directory, AbortSignal.any([signal, limit])),
-      );
+      const git = new Git(directory, AbortSignal.any([signal, limit]));
+      return syncHead({ ...context, client, options, projects, signal }, git);
     });
     if (isInterrupted) throw new InterruptedError('interrupted');
   } finally {
@@ -96,7 +91,7 @@ async function syncOnce(context: Context, client: ApiClient, options: SyncOption
   }
 }
 
-async function follow(sync: Sync, git: Git): Promise<void> {
+async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { options, projects, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>

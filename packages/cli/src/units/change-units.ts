@@ -2,22 +2,20 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
-import { waitLimitMs } from '../progress/block-options.ts';
-import type { BlockOptions } from '../progress/block-options.ts';
-import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, NothingToDoError, OperationError } from '../args/errors.ts';
 import { programDefaults } from '../args/program-defaults.ts';
-import type { ProgramDefaults } from '../args/program-defaults.ts';
-import { printChangeNotice, rollingWait } from './change-notice.ts';
+import type { ProgramName } from '../args/program-name.ts';
+import type { Context } from '../connection/context.ts';
+import { openReporter, waitLimitMs } from '../progress/change-options.ts';
+import type { BlockOptions } from '../progress/change-options.ts';
+import type { UnitReporter } from '../progress/unit-reporter.ts';
 import { knownOrKeptUnits } from './known-units.ts';
 import type { SelectableUnit } from './known-units.ts';
+import { printChangeNotice, printProjectNotice, rollingWait } from './notices.ts';
 import { ownUnits } from './own-units.ts';
-import { openReporter } from '../progress/report-option.ts';
-import { printProjectNotice } from './project-notice.ts';
 import { printWarnings } from './print-warnings.ts';
 import { selectUnits } from './select-units.ts';
 import { templateHint } from './template-hint.ts';
-import type { UnitReporter } from '../progress/unit-reporter.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
 export const heldNotice = 'The cluster was restored, so this takes effect with "musterctl accept".';
@@ -57,7 +55,8 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
   const { verb, options, until, machines = null } = plan;
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const chosen = await choose(client, { context, reporter }, plan);
+  const output = { client, terminal, reporter };
+  const chosen = await choose(context, reporter, plan);
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
   const { revision, isHeld } = written;
@@ -70,21 +69,17 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
   printChangeNotice(context, results);
   const mayWait = ({ name }: UnitResultBody): boolean =>
     options.block && !isHeld && !chosen.unplaced.has(name);
-  const { waited, triggered } = sortUnits(results, programDefaults[programName], mayWait);
+  const { waited, triggered } = sortUnits(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
   if (isHeld) terminal.printError(heldNotice);
-  await waitForUnits(
-    client,
-    { terminal, reporter },
-    {
-      units: waited,
-      until,
-      machines,
-      ...rollingWait(results),
-      afterRevision: revision,
-      limitMs: waitLimitMs(options),
-    },
-  );
+  await waitForUnits(output, {
+    units: waited,
+    until,
+    machines,
+    ...rollingWait(results),
+    afterRevision: revision,
+    limitMs: waitLimitMs(options),
+  });
   reportConflicts(results);
   const problems = chosen.problems + written.problems;
   if (problems > 0) {
@@ -112,9 +107,10 @@ export function sortUnits<
   T extends { readonly name: string; readonly isGlobal: boolean; readonly result: string },
 >(
   results: readonly T[],
-  { skipsUnchanged, waitsForGlobals }: ProgramDefaults,
+  programName: ProgramName,
   mayWait: (unit: T) => boolean,
 ): { waited: string[]; triggered: T[] } {
+  const { skipsUnchanged, waitsForGlobals } = programDefaults[programName];
   const changed = results.filter(
     ({ result }) => result !== 'conflict' && !(skipsUnchanged && result === 'unchanged'),
   );
@@ -129,11 +125,11 @@ export function sortUnits<
 
 /** Finds the units that the arguments name. Reports missing ones; `problems` is their number. */
 export async function chooseUnits(
-  client: ApiClient,
+  context: Context,
+  reporter: UnitReporter,
   args: readonly string[],
-  { context, reporter }: { readonly context: Context; readonly reporter: UnitReporter },
 ): Promise<ReturnType<typeof selectUnits<SelectableUnit>> & { readonly problems: number }> {
-  const selection = selectUnits(args, await knownOrKeptUnits(client, args));
+  const selection = selectUnits(args, await knownOrKeptUnits(context.connect(), args));
   for (const name of selection.missing) reporter.missing(name);
   if (!programDefaults[context.programName].forgivesMissing) {
     return { ...selection, problems: selection.missing.length };
@@ -143,8 +139,8 @@ export async function chooseUnits(
 }
 
 async function choose(
-  client: ApiClient,
-  output: { readonly context: Context; readonly reporter: UnitReporter },
+  context: Context,
+  reporter: UnitReporter,
   plan: ChangePlan,
 ): Promise<{
   requests: readonly UnitRequest[];
@@ -152,39 +148,31 @@ async function choose(
   inRequestedState: ReadonlySet<string>;
   problems: number;
 }> {
-  const selection = await chooseUnits(client, plan.args, output);
+  const { programName } = context;
+  const selection = await chooseUnits(context, reporter, plan.args);
   let { problems } = selection;
   const requests: UnitRequest[] = [];
   const unplaced = new Set<string>();
   const inRequestedState = new Set<string>();
   for (const unit of selection.units) {
     const isMatched = selection.matched.has(unit.name);
+    const { isTemplate } = parseUnitName(unit.name);
     // A template never runs, even if it is loaded.
-    const neverRuns = plan.verb !== 'unload' && parseUnitName(unit.name).isTemplate;
+    const neverRuns = plan.verb !== 'unload' && isTemplate;
     const choice: Choice = neverRuns ? { type: 'inactive' } : plan.choose(unit, isMatched);
     if (choice.type === 'request') {
       requests.push({ name: unit.name, ...choice.change });
       if (choice.isUnplaced === true) unplaced.add(unit.name);
       if (choice.hasRequestedState === true) inRequestedState.add(unit.name);
     } else if (!isMatched) {
-      const hint = choice.type === 'inactive' ? hintFor(unit, output.context, plan) : null;
-      if (hint !== null) output.reporter.refused(unit.name, hint);
-      else if (choice.type === 'inactive') output.reporter.inactive(unit.name, plan.verb);
-      else output.reporter.refused(unit.name, choice.message);
+      const isHinted = choice.type === 'inactive' && programName === 'musterctl' && isTemplate;
+      if (isHinted) reporter.refused(unit.name, templateHint(`musterctl ${plan.verb}`, unit.name));
+      else if (choice.type === 'inactive') reporter.inactive(unit.name, plan.verb);
+      else reporter.refused(unit.name, choice.message);
       problems += 1;
     }
   }
   return { requests, unplaced, inRequestedState, problems };
-}
-
-/** Returns a hint to name an instance instead of a template. Null for fleetctl or other units. */
-function hintFor(
-  { name }: SelectableUnit,
-  { programName }: Context,
-  { verb }: ChangePlan,
-): string | null {
-  const isHinted = programName === 'musterctl' && parseUnitName(name).isTemplate;
-  return isHinted ? templateHint(`${programName} ${verb}`, name) : null;
 }
 
 /** Reports the units that the API refuses, and repeats the request without them. */

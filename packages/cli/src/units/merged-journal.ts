@@ -1,12 +1,11 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError, UnreachableError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { realTimer } from '@muster/core';
 import { positionAfter } from '@muster/protocol';
 import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
+import { isUnavailable } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { hostNameReader } from '../connection/host-names.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
 import { entryText, missingText } from '../output/journal-lines.ts';
 import { machineLabel, shortId } from '../output/machine-label.ts';
 
@@ -19,19 +18,15 @@ interface Plan {
 }
 
 /** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
-export async function showMergedJournal(
-  context: Context,
-  client: ApiClient,
-  plan: Plan,
-): Promise<void> {
+export async function showMergedJournal(context: Context, plan: Plan): Promise<void> {
   const { terminal } = context;
   const { request, format } = plan;
-  const hostOf = hostFinder(context, client);
+  const hostOf = hostFinder(context);
   // Each machine sends its last N lines. The client trims the merged list to save server memory.
   let limit = request.lines;
   let isComplete = true;
   const texts: string[] = [];
-  for await (const lines of resumedLines(context, client, plan)) {
+  for await (const lines of resumedLines(context, plan)) {
     for (const line of lines) {
       if (line.type === 'error') throw new ApiError(400, { error: line });
       if (line.type === 'entry')
@@ -53,8 +48,7 @@ export async function showMergedJournal(
 
 /** Streams the merged journal. With --follow, it reconnects and resumes after the last line. */
 async function* resumedLines(
-  { terminal }: Context,
-  client: ApiClient,
+  { terminal, connect }: Context,
   { request, signal }: Plan,
 ): AsyncGenerator<JournalLine[]> {
   const positions = new Map<string, JournalPosition>();
@@ -66,7 +60,7 @@ async function* resumedLines(
         ? request
         : { ...request, resume: { beganAt, positions: [...positions.values()] } };
     try {
-      for await (const lines of client.mergedJournal(next, signal)) {
+      for await (const lines of connect().mergedJournal(next, signal)) {
         isReported = false;
         for (const line of lines) notePosition(positions, line);
         beganAt ??= lines.find((line) => line.type === 'current')?.beganAt ?? null;
@@ -80,7 +74,7 @@ async function* resumedLines(
       if (!isReported) terminal.printError(`-- ${error.message}; trying again --`);
       isReported = true;
     }
-    await sleep(retryMs, undefined, { signal }).catch(() => {});
+    await realTimer.sleep(retryMs, signal);
   }
 }
 
@@ -92,12 +86,12 @@ function notePosition(positions: Map<string, JournalPosition>, line: JournalLine
 }
 
 /** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */
-function hostFinder({ environment }: Context, client: ApiClient): (id: string) => Promise<string> {
+function hostFinder({ environment, connect }: Context): (id: string) => Promise<string> {
   const seen = new Set<string>();
   return async (id) => {
     if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);
     if (!seen.has(id) && machineLabel(id, null, false) === shortId(id))
-      await hostNameReader()(client);
+      await hostNameReader()(connect());
     seen.add(id);
     return machineLabel(id, null, false);
   };

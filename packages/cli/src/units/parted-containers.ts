@@ -1,13 +1,17 @@
 import {
   isPeer,
+  lastOption,
   mayBeQuadlet,
+  optionValues,
   parseIfValid,
   parseRequirements,
   parseUnitName,
   readPeer,
+  splitFiles,
   templateOf,
+  unquote,
 } from '@muster/core';
-import { sharedNetworks } from './networks.ts';
+import type { UnitFile } from '@muster/core';
 
 /**
  * Warns of containers and pods that share a network but may be placed on different machines.
@@ -75,4 +79,21 @@ class Groups {
     const [a, b] = [this.of(one), this.of(other)];
     if (a !== b) this.#parents.set(a, b);
   }
+}
+
+/** Values of `Network=` that are modes or the default network, without container DNS names. */
+const modes = /^(?:bridge|container|default|host|none|ns|pasta|podman|private|slirp4netns)$/;
+
+/** Returns a container's or pod's named networks that only reach peers on the same machine. */
+export function sharedNetworks(file: UnitFile): string[] {
+  const { embedded } = splitFiles(file);
+  const names = ['Container', 'Pod']
+    .flatMap((section) => optionValues(file, section, 'Network'))
+    .map((value) => unquote(value).replace(/:.*/, ''));
+  return [...new Set(names)].filter((name) => {
+    const part = embedded.get(name);
+    const reachesLan =
+      part !== undefined && /^(?:mac|ip)vlan$/.test(lastOption(part, 'Network', 'Driver') ?? '');
+    return !modes.test(name) && !name.endsWith('.container') && !reachesLan;
+  });
 }

@@ -1,7 +1,7 @@
 import { summarizeRefusals } from '@muster/core';
 import type { UnitsPlannedBody } from '@muster/protocol';
-import type { Context } from '../connection/context.ts';
 import { OperationError } from '../args/errors.ts';
+import type { Context } from '../connection/context.ts';
 import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
 import { reportPrinter } from '../output/print-data.ts';
 import { sendUnits } from './submit-units.ts';
@@ -40,8 +40,7 @@ export async function planUnits(
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
   const client = context.connect();
-  const { replace = false, rolling = false } = options;
-  const submission = { args, desiredState, replace, rolling };
+  const submission = { ...options, args, desiredState };
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, (units) =>
     client.planUnits({ units, destroy }),
   );

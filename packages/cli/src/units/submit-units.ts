@@ -3,28 +3,26 @@ import type { ApiClient } from '@muster/client';
 import { parseUnitName, serializeUnitFile } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import { waitLimitMs } from '../progress/block-options.ts';
-import type { BlockOptions } from '../progress/block-options.ts';
-import { printChangeNotice, rollingWait } from './change-notice.ts';
-import { reportConflicts, sortUnits } from './change-units.ts';
-import type { Context } from '../connection/context.ts';
 import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
 import { programDefaults } from '../args/program-defaults.ts';
+import type { Context } from '../connection/context.ts';
+import { isPattern } from '../directory/file-names.ts';
 import { problemLine } from '../directory/problems.ts';
 import { FileBinder, loadSending, storeWithTrees } from '../files/file-binder.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
+import { openReporter, waitLimitMs } from '../progress/change-options.ts';
+import type { BlockOptions } from '../progress/change-options.ts';
+import { askGenerator } from './ask-generator.ts';
+import { reportConflicts, sortUnits } from './change-units.ts';
 import { knownUnits } from './known-units.ts';
-import { openReporter } from '../progress/report-option.ts';
-import { printProjectNotice } from './project-notice.ts';
+import { printChangeNotice, printProjectNotice, rollingWait } from './notices.ts';
+import { printWarnings } from './print-warnings.ts';
+import { readUnitFile } from './read-unit-file.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
 import { addTemplates, findSources, unreadDropIns } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
-import { printWarnings } from './print-warnings.ts';
-import { askGenerator } from './ask-generator.ts';
-import { readUnitFile } from './read-unit-file.ts';
-import { isPattern } from '../directory/file-names.ts';
 
 export interface LaunchOptions extends BlockOptions {
   readonly replace?: boolean;
@@ -33,7 +31,7 @@ export interface LaunchOptions extends BlockOptions {
 
 export interface Submission {
   readonly args: readonly string[];
-  readonly replace: boolean;
+  readonly replace?: boolean;
   /** Running instances get the new content one after the other. */
   readonly rolling?: boolean;
   /** If null, new units become inactive, and existing ones keep their state. */
@@ -110,7 +108,7 @@ export async function sendUnits<
   T extends { readonly units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[] },
 >(
   context: Context,
-  { args, replace, rolling = false, desiredState }: Submission,
+  { args, replace = false, rolling = false, desiredState }: Submission,
   send: (requests: readonly UnitRequest[], trees: LocalTrees) => Promise<T>,
 ): Promise<Sent<T>> {
   const client = context.connect();
@@ -195,39 +193,29 @@ export async function launchUnits(
   const { verb, args, desiredState, options } = plan;
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const { replace = false, rolling = false } = options;
-  const submission = { args, replace, rolling, desiredState, output: options.output };
+  const output = { client, terminal, reporter };
+  const submission = { ...options, args, desiredState };
   const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');
-  const { waited, triggered } = sortUnits(named, programDefaults[programName], () => options.block);
+  const { waited, triggered } = sortUnits(named, programName, () => options.block);
   for (const unit of triggered) reporter.triggered(unit, loadedOnly.has(unit.name) ? 'load' : verb);
   const limitMs = waitLimitMs(options);
   const wait = (units: readonly string[], until: 'loaded' | 'launched', spentMs: number) =>
-    waitForUnits(
-      client,
-      { terminal, reporter },
-      {
-        units,
-        until,
-        unchanged: new Set(unchanged.map(({ name }) => name)),
-        ...rollingWait(results),
-        afterRevision: revision,
-        limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
-      },
-    );
+    waitForUnits(output, {
+      units,
+      until,
+      unchanged: new Set(unchanged.map(({ name }) => name)),
+      ...rollingWait(results),
+      afterRevision: revision,
+      limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
+    });
   const began = Date.now();
-  await wait(
-    waited.filter((name) => !loadedOnly.has(name)),
-    desiredState,
-    0,
-  );
-  await wait(
-    waited.filter((name) => loadedOnly.has(name)),
-    'loaded',
-    Date.now() - began,
-  );
+  const toStart = waited.filter((name) => !loadedOnly.has(name));
+  const toLoad = waited.filter((name) => loadedOnly.has(name));
+  await wait(toStart, desiredState, 0);
+  await wait(toLoad, 'loaded', Date.now() - began);
   reportConflicts(results);
 }
 

@@ -1,6 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
+import { counted } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { fetchRunLines, indented } from '../progress/run-lines.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
@@ -25,25 +26,22 @@ const messageIntervalMs = 10_000;
 /** An unchanged message is repeated after this time. */
 const repeatIntervalMs = 60_000;
 
-/** The terminal and the reporter that show the progress of a verb. */
+/** The client that a verb waits with, and where it shows the progress. */
 export interface ProgressOutput {
+  readonly client: ApiClient;
   readonly terminal: Terminal;
   readonly reporter: UnitReporter;
 }
 
 /**
  * Waits for all units with one request, and reports each when it is done.
- * @returns the number of units that reached the state
  * @throws {OperationError} if some did not; each of them is reported before
  * @throws {InterruptedError}
  */
-export async function waitForUnits(
-  client: ApiClient,
-  output: ProgressOutput,
-  plan: WaitPlan,
-): Promise<number> {
+export async function waitForUnits(output: ProgressOutput, plan: WaitPlan): Promise<void> {
+  const { client } = output;
   const { units, until, machines = null, afterRevision, limitMs } = plan;
-  if (units.length === 0) return 0;
+  if (units.length === 0) return;
   const state = { done: 0, failed: 0, pending: 0, lastMessage: '', lastMessageAt: Date.now() };
   const isInterrupted = await untilInterrupted(async (signal) => {
     const known = plan.rolling === undefined ? {} : { rolling: plan.rolling };
@@ -63,8 +61,8 @@ export async function waitForUnits(
   output.terminal.progress(null);
   if (isInterrupted) throw new InterruptedError('interrupted; what was asked for goes on');
   const left = state.failed + state.pending;
-  if (left === 0) return state.done;
-  const what = `${left} of ${units.length} ${units.length === 1 ? 'unit' : 'units'}`;
+  if (left === 0) return;
+  const what = `${left} of ${counted(units.length, 'unit')}`;
   throw new OperationError(`${what} did not become ${until === 'absent' ? 'destroyed' : until}`);
 }
 

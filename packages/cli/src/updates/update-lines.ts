@@ -1,10 +1,10 @@
 import { formatTimeSpan } from '@muster/core';
 import type { UpdatesBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
 import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { Cell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
 export type MachineUpdate = UpdatesBody['machines'][number];
 type Group = UpdatesBody['groups'][number];

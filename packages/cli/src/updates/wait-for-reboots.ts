@@ -1,16 +1,13 @@
 import type { ApiClient } from '@muster/client';
 import type { RebootBegunBody, UpdatesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import type { Terminal } from '../output/terminal.ts';
 import { followToEnd, messageIntervalMs } from '../progress/follow.ts';
+import type { WaitContext } from '../progress/follow.ts';
 import { hostnamesOf, whyText } from './update-lines.ts';
 import type { MachineUpdate } from './update-lines.ts';
 
-interface Waiting {
+interface Waiting extends Omit<WaitContext, 'revision'> {
   readonly begun: readonly RebootBegunBody[];
-  /** The value of --timeout, in seconds. */
-  readonly timeout: number | undefined;
-  readonly terminal: Terminal;
   /** Whether progress output is suppressed. */
   readonly isQuiet: boolean;
 }
@@ -27,13 +24,12 @@ export async function waitForReboots(
   client: ApiClient,
   waiting: Waiting,
 ): Promise<readonly MachineUpdate[]> {
-  const { begun, timeout, terminal } = waiting;
+  const { begun, timeout } = waiting;
   const revision = Math.max(...begun.map((each) => each.revision));
   const progress = new Progress(waiting);
   await followToEnd({
+    ...waiting,
     revision,
-    timeout,
-    terminal,
     patienceMs,
     ask: () => client.updates(revision),
     // Use a fixed pause, because slow responses here come from a rebooting etcd, not from load.

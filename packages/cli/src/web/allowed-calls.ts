@@ -1,5 +1,5 @@
 import type { UnitRequest } from '@muster/protocol';
-import { refusal } from './refusal.ts';
+import { refusal } from './guards.ts';
 
 /*
  * The allowlist of API calls that the web page may make. A new route is denied until it is listed

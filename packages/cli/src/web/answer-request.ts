@@ -5,11 +5,10 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import { allowedRead, allowedWrite, fieldsOf } from './allowed-calls.ts';
-import { safetyHeaders } from './guards.ts';
+import { refusal, safetyHeaders } from './guards.ts';
 import type { Guard } from './guards.ts';
 import type { Links } from './links.ts';
 import type { PageFile } from './page-files.ts';
-import { refusal } from './refusal.ts';
 
 interface Site {
   readonly client: ApiClient;

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { ApiError } from '@muster/client';
 import { peerUser } from './peer-user.ts';
-import { refusal } from './refusal.ts';
 
 /** An access check that runs before each request is handled. @throws {ApiError} to reject it */
 export type Guard = (req: IncomingMessage, path: string) => Promise<void>;
@@ -47,4 +47,17 @@ function refuseOtherSites({ headers }: IncomingMessage): void {
   const site = headers['sec-fetch-site'] ?? 'none';
   if (site === 'none' || site === 'same-origin') return;
   throw refusal(403, 'other web pages may not call this one; paste the link into the address bar');
+}
+
+const codes = {
+  400: 'invalid-input',
+  401: 'no-token',
+  403: 'forbidden',
+  413: 'too-large',
+  415: 'not-json',
+};
+
+/** Makes an error that reaches the page in the same form as those of musterd. */
+export function refusal(status: keyof typeof codes, message: string): ApiError {
+  return new ApiError(status, { error: { code: codes[status], message } });
 }

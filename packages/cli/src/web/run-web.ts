@@ -1,6 +1,6 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { ApiClient } from '@muster/client';
+import { untilAborted } from '@muster/core';
 import type { Context } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { answerRequest } from './answer-request.ts';
@@ -55,7 +55,7 @@ export async function runWeb(
       // Ignore read errors on standard input, which occur under nohup(1).
       process.stdin.on('error', () => {});
     }
-    if (!signal.aborted) await once(signal, 'abort');
+    await untilAborted(signal);
   });
   process.stdin.destroy();
   server.close();

@@ -6,7 +6,7 @@ import {
   keptNote,
   needsAttention,
 } from '@muster/core/browser';
-import type { UnitBody, UnitStateBody } from '@muster/protocol';
+import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */
 export const statuses = [
@@ -65,4 +65,24 @@ export function judge(
     status,
     reason: explainedFailure(judged) ?? checkNote(state) ?? (state.kept ? keptNote : null),
   };
+}
+
+export type Route = RoutesBody['routes'][number];
+
+export const proxyMarks = {
+  up: 'up',
+  down: 'failed',
+  away: 'pending',
+  absent: 'failed',
+} as const satisfies Record<RoutesBody['proxies'][number]['state'], Status>;
+
+/** Returns a route's status. It is `failed` if requests fail and will not recover on their own. */
+export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): Status {
+  const { up, wanted, servedBy, certificate } = route;
+  if (wanted === 0) return 'idle';
+  const hasProxy = proxies.some(({ state }) => state === 'up' || state === 'away');
+  if (!hasProxy || certificate?.state === 'expired') return 'failed';
+  if (certificate?.state === 'missing') return certificate.order?.problem ? 'failed' : 'pending';
+  if (up === 0) return 'pending';
+  return up < wanted || servedBy.length < proxies.length ? 'changing' : 'up';
 }

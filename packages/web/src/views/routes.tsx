@@ -1,12 +1,10 @@
+import { useRef, useState } from 'preact/hooks';
 import { some } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
-import { useRef, useState } from 'preact/hooks';
 import { ask } from '../live/calls.ts';
 import { machineName } from '../model/cluster.ts';
-import { proxyMarks, statusOfRoute } from '../model/routes.ts';
-import type { Route } from '../model/routes.ts';
-import { isWrong, wrongFirst } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import { isWrong, proxyMarks, statusOfRoute, wrongFirst } from '../model/status.ts';
+import type { Route, Status } from '../model/status.ts';
 import { count, dotted, hasWords, naturally, shortName, wordsOf } from '../model/text.ts';
 import { param, unitHref } from '../parts/address.ts';
 import { Limited, WordFilter } from '../parts/controls.tsx';

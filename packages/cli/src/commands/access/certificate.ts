@@ -1,17 +1,17 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { HolderBody } from '@muster/protocol';
 import { rolePhrase } from '@muster/trust';
-import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { machinesNamed, machineWords, matchesMachine } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { localDay } from '../../output/local-time.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
+import { localDay } from '../../output/time-text.ts';
 
 export function addCertificate(program: Command, { terminal, connect }: Context): void {
   const certificate = program.command('certificate').description('list or revoke certificates');

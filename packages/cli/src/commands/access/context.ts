@@ -1,5 +1,5 @@
-import { expiryOf } from '@muster/trust';
 import type { Command } from 'commander';
+import { expiryOf } from '@muster/trust';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineSocket } from '../../connection/endpoint-option.ts';
@@ -9,11 +9,11 @@ import {
   selectCluster,
   selectedCluster,
 } from '../../connection/logins.ts';
-import { localDay } from '../../output/local-time.ts';
 import { printable } from '../../output/plain-text.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
+import { localDay } from '../../output/time-text.ts';
 
 interface Row {
   readonly cluster: string;

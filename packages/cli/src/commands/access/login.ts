@@ -1,9 +1,9 @@
 import path from 'node:path';
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
 import { greetServer, joinCluster, urlOfAddress, WrongClusterError } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
 import { createKey, parseToken, rolePhrase } from '@muster/trust';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
@@ -20,8 +20,8 @@ import {
   writeAddresses,
   writeLogin,
 } from '../../connection/logins.ts';
-import { localDay } from '../../output/local-time.ts';
 import { printable } from '../../output/plain-text.ts';
+import { localDay } from '../../output/time-text.ts';
 
 interface LoginOptions {
   readonly cluster?: string;

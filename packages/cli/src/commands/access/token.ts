@@ -1,18 +1,18 @@
+import { Argument, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import type { TokenBody } from '@muster/protocol';
 import { apiPort, idOfToken, rolePhrase } from '@muster/trust';
-import { Argument, InvalidArgumentError } from 'commander';
-import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import { parseProject } from '../../args/project-value.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { parseProject } from '../../args/option-values.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { quote } from '../../connection/ssh-arguments.ts';
-import { localMinute } from '../../output/local-time.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
+import { localMinute } from '../../output/time-text.ts';
 
 interface CreateOptions extends DataOptions {
   readonly project?: string;

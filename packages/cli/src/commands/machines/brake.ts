@@ -1,13 +1,13 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { LossesAcceptedBody, UnitBody } from '@muster/protocol';
-import type { Command } from 'commander';
+import { OperationError } from '../../args/errors.ts';
+import { assertCurrent } from '../../connection/api-errors.ts';
+import type { Context } from '../../connection/context.ts';
+import { findAbsent, machineWords } from '../../connection/find-machine.ts';
 import { brakeLines, lossLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { OperationError } from '../../args/errors.ts';
-import { findAbsent, machineWords } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 
@@ -22,11 +22,10 @@ export function addBrake(program: Command, context: Context): void {
     .description('show whether the brake is on, and which units it holds back')
     .addOption(dataOption())
     .action(async ({ output }: DataOptions) => {
-      const client = context.connect();
-      const body = await client.brake();
+      const body = await context.connect().brake();
       if (output !== 'text') await printData(context.terminal, output, body);
       else for (const line of brakeLines(body, body.absent)) context.terminal.print(line);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   brake
     .command('release')

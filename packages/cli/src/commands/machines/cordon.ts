@@ -1,7 +1,7 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { CordonBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachines, machineWords, readHostnames } from '../../connection/find-machine.ts';
 import { dataOption, printData } from '../../output/print-data.ts';

@@ -1,17 +1,17 @@
+import type { Command } from 'commander';
 import { firstFewSentences, groupReasons, some } from '@muster/core';
 import type { DrainBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { OperationError, UsageError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
+import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
-import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
-import { printMoveNotice } from '../../units/change-notice.ts';
-import { waitForDrain } from '../../progress/wait-for-drain.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
+import { waitForDrain } from '../../progress/wait-for-drain.ts';
+import { printMoveNotice } from '../../units/notices.ts';
 
 interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;

@@ -1,17 +1,17 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { formatBytes } from '@muster/core';
+import { forEachLimited, formatBytes } from '@muster/core';
 import type {
   AbsentMachineBody,
   MachineBody,
   MachinesBody,
   MachineUseBody,
 } from '@muster/protocol';
-import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
 import { UsageError } from '../../args/errors.ts';
-import { collect } from '../../connection/find-machine.ts';
+import { collect } from '../../args/option-values.ts';
+import { assertCurrent } from '../../connection/api-errors.ts';
+import type { Context } from '../../connection/context.ts';
 import { statesOf, withStates } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
@@ -48,7 +48,7 @@ export function addListMachines(program: Command, context: Context): void {
           : ['absent'];
       const columns = withState(columnsFor(options, usage), chosen, shownStates);
       await printList(context, columns, options, chosen);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
 }
 
@@ -71,18 +71,14 @@ async function requestUsage(
   machines: readonly MachineBody[],
 ): Promise<UsageById> {
   const usage = new Map<string, MachineUseBody>();
-  const remaining = machines.values();
-  const requestNext = async (): Promise<void> => {
-    for (const { id } of remaining) {
-      try {
-        usage.set(id, await client.machineUse(id));
-      } catch (error) {
-        // The machine has no API listener, has just left, or is too old for this endpoint.
-        if (!(error instanceof ApiError)) throw error;
-      }
+  await forEachLimited(machines, maxParallelRequests, async ({ id }) => {
+    try {
+      usage.set(id, await client.machineUse(id));
+    } catch (error) {
+      // The machine has no API listener, has just left, or is too old for this endpoint.
+      if (!(error instanceof ApiError)) throw error;
     }
-  };
-  await Promise.all(Array.from({ length: maxParallelRequests }, requestNext));
+  });
   return usage;
 }
 

@@ -1,14 +1,14 @@
-import type { RebalancePlanBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { parseCount } from '../../args/number-values.ts';
-import type { Context } from '../../connection/context.ts';
+import type { RebalancePlanBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
+import { parseCount } from '../../args/option-values.ts';
+import type { Context } from '../../connection/context.ts';
 import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { moveLines } from '../../output/rebalance-lines.ts';
-import { waitForRebalance } from '../../progress/wait-for-rebalance.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
+import { waitForRebalance } from '../../progress/wait-for-rebalance.ts';
 
 interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;

@@ -1,17 +1,17 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { DrainBody, RebootBegunBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachines, machineWords } from '../../connection/find-machine.ts';
 import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
+import type { WaitOptions } from '../../progress/follow.ts';
 import { hostnamesOf } from '../../updates/update-lines.ts';
 import { waitForReboots } from '../../updates/wait-for-reboots.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
 
 interface Options extends DataOptions, WaitOptions {
   readonly dryRun?: boolean;

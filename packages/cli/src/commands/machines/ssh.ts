@@ -1,17 +1,15 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { MachineBody, UnitDetailBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import type { MachineBody, UnitBody, UnitDetailBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
+import type { Context } from '../../connection/context.ts';
 import { findMachine, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
-import { chooseMachine } from '../../connection/find-ssh-target.ts';
-import type { SshTarget } from '../../connection/find-ssh-target.ts';
-import { shortId } from '../../output/machine-label.ts';
 import { runSsh } from '../../connection/run-ssh.ts';
 import { loginArguments, parsePort } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
+import { shortId } from '../../output/machine-label.ts';
 
 interface Options {
   readonly machine?: string;
@@ -104,4 +102,64 @@ function addressOf({ id, address, hostname }: MachineBody): string {
   throw new OperationError(
     `machine ${shown} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
   );
+}
+
+/** The target that the command line names. With `either`, the text is a machine or a unit. */
+export interface SshTarget {
+  readonly text: string;
+  readonly as: 'machine' | 'unit' | 'either';
+}
+
+/**
+ * Returns the machine to log in to.
+ * @param unit - the unit with the name of the target; null if there is none
+ * @throws {OperationError} if no machine or more than one matches
+ */
+export function chooseMachine(
+  { text, as }: SshTarget,
+  machines: readonly MachineBody[],
+  unit: Pick<UnitBody, 'name' | 'machines' | 'isGlobal'> | null,
+): MachineBody {
+  const found = as === 'unit' ? [] : machines.filter((machine) => matchesMachine(machine, text));
+  const named = as === 'machine' ? null : unit;
+  if (found.length > 0 && named !== null) {
+    throw new OperationError(
+      `"${text}" is machine ${found.map(describeMachine).join(', ')} and unit ${named.name}: choose with --machine or --unit`,
+    );
+  }
+  if (named !== null) return machineOfUnit(named, machines);
+  const [machine, ...others] = found;
+  if (machine === undefined) throw new OperationError(`no ${nouns[as]} is "${text}"`);
+  if (others.length === 0) return machine;
+  throw new OperationError(
+    `several machines are "${text}": ${found.map(describeMachine).join(', ')}`,
+  );
+}
+
+const nouns = { machine: 'machine', unit: 'unit', either: 'machine and no unit' };
+
+function machineOfUnit(
+  { name, machines: places, isGlobal }: Pick<UnitBody, 'name' | 'machines' | 'isGlobal'>,
+  machines: readonly MachineBody[],
+): MachineBody {
+  const ids = places.filter(({ role }) => role === 'holder').map(({ machine }) => machine);
+  const [id, ...others] = ids;
+  if (id === undefined) throw new OperationError(`unit ${name} is not on any machine`);
+  const holders = ids.map((each) => machines.find((machine) => machine.id === each) ?? each);
+  const [holder] = holders;
+  if (others.length > 0) {
+    const list = holders
+      .map((each) => (typeof each === 'string' ? each : describeMachine(each)))
+      .join(', ');
+    const kind = isGlobal ? 'global and ' : '';
+    throw new OperationError(
+      `unit ${name} is ${kind}on ${ids.length} machines: ${list}; choose one with --machine`,
+    );
+  }
+  if (holder !== undefined && typeof holder !== 'string') return holder;
+  throw new OperationError(`machine ${id}, which has unit ${name}, is not present`);
+}
+
+function describeMachine({ id, address, hostname }: MachineBody): string {
+  return `${shortId(id)}${address === null ? '' : `/${address}`} (${hostname})`;
 }

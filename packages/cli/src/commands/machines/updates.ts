@@ -1,6 +1,6 @@
-import type { GroupPatch } from '@muster/protocol';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
+import type { GroupPatch } from '@muster/protocol';
+import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
@@ -27,11 +27,10 @@ export function addUpdates(program: Command, context: Context): void {
     .addOption(dataOption())
     .action(async ({ output }: DataOptions) => {
       const { terminal, connect } = context;
-      const client = connect();
-      const body = await client.updates().catch(explainOldVersion);
+      const body = await connect().updates().catch(explainOldVersion);
       if (output !== 'text') await printData(terminal, output, body);
       else terminal.print(updateLines(body, Date.now(), terminal.hasColour).join('\n'));
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   updates
     .command('set')

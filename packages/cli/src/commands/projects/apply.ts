@@ -10,6 +10,6 @@ export function addApply(program: Command, context: Context): void {
     .description('make the cluster run what a directory says')
     .action(async (directories: string[], options: ApplyOptions) => {
       const change = await directoryChange(context, directories, options);
-      await applyProject(context, context.connect(), change, options);
+      await applyProject(context, change, options);
     });
 }

@@ -1,12 +1,12 @@
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import { formatBytes, parseByteAmount, parseMilliCpus, some } from '@muster/core';
 import { formatPortSpan, prefixOf } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import type { LimitsBody, LimitsRequest } from '@muster/protocol';
-import { InvalidArgumentError } from 'commander';
-import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import { parseCount } from '../../args/number-values.ts';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
+import { parseCount } from '../../args/option-values.ts';
+import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
@@ -45,11 +45,10 @@ export function addLimits(program: Command, context: Context): void {
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
     .description('list the confined projects, and what they use')
     .action(async (options: ListOptions) => {
-      const client = connect();
-      const body = await client.limits().catch(explainOldVersion);
+      const body = await connect().limits().catch(explainOldVersion);
       await printList(context, columns, options, body.limits);
       warn(context, machineWarnings(body.limits));
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   limits
     .command('set')

@@ -1,8 +1,8 @@
-import type { ApiClient } from '@muster/client';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
+import { parseProject } from '../../args/option-values.ts';
+import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
@@ -11,7 +11,6 @@ import type { Terminal } from '../../output/terminal.ts';
 import { applyProject } from '../../projects/apply-project.ts';
 import { FailedRuns } from '../../projects/failed-runs.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
-import { parseProject } from '../../args/project-value.ts';
 import { requestFlags, withApplyOptions } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
 import { retryRollout } from '../../projects/retry-rollout.ts';
@@ -33,10 +32,9 @@ export function addRollout(program: Command, context: Context): void {
     .option('-l, --full', 'show each unit, also of a large rollout')
     .addOption(dataOption())
     .action(async (project: string | undefined, options: ShowOptions) => {
-      const client = context.connect();
-      if (project === undefined) await showProjects(context, client, options);
-      else await showRollout(terminal, client, project, options);
-      assertCurrent(context, client);
+      if (project === undefined) await showProjects(context, options);
+      else await showRollout(context, project, options);
+      assertCurrent(context);
     });
   rollout
     .command('history')
@@ -44,11 +42,10 @@ export function addRollout(program: Command, context: Context): void {
     .argument('<project>', 'name of a project', parseProject)
     .addOption(dataOption())
     .action(async (project: string, { output }: DataOptions) => {
-      const client = context.connect();
-      const body = await client.revisions(project).catch(explainOldVersion);
+      const body = await context.connect().revisions(project).catch(explainOldVersion);
       if (output === 'text') terminal.print(historyLines(body, styleOf(terminal)).join('\n'));
       else await printData(terminal, output, body.revisions);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
   withApplyOptions(rollout.command('undo'))
     .description('bring back the units of an earlier revision')
@@ -57,7 +54,7 @@ export function addRollout(program: Command, context: Context): void {
     .action((project: string, revision: number | undefined, options: ApplyOptions) => {
       const request = { undo: revision ?? 0, ...requestFlags(options) };
       const change = { project, request, locator: withoutFiles };
-      return applyProject(context, context.connect(), change, options);
+      return applyProject(context, change, options);
     });
   rollout
     .command('retry')
@@ -78,27 +75,24 @@ async function showRetry(context: Context, options: ShowOptions): Promise<void> 
   const { projects } = await client.projects().catch(explainOldVersion);
   if (!projects.some(({ project }) => project === 'retry'))
     throw new UsageError("missing required argument 'name'");
-  await showRollout(context.terminal, client, 'retry', options);
-  assertCurrent(context, client);
+  await showRollout(context, 'retry', options);
+  assertCurrent(context);
 }
 
-async function showProjects(
-  { terminal, programName }: Context,
-  client: ApiClient,
-  { output }: ShowOptions,
-): Promise<void> {
-  const { projects } = await client.projects().catch(explainOldVersion);
+async function showProjects(context: Context, { output }: ShowOptions): Promise<void> {
+  const { terminal, programName, connect } = context;
+  const { projects } = await connect().projects().catch(explainOldVersion);
   if (output !== 'text') return printData(terminal, output, projects);
   if (projects.length > 0) terminal.print(projectLines(projects, styleOf(terminal)).join('\n'));
   else terminal.printError(`There are no projects: \`${programName} apply DIRECTORY\` makes one.`);
 }
 
 async function showRollout(
-  terminal: Terminal,
-  client: ApiClient,
+  { terminal, connect }: Context,
   project: string,
   { output, full = false }: ShowOptions,
 ): Promise<void> {
+  const client = connect();
   const body = await client.rollout(project).catch(explainOldVersion);
   const runs = new FailedRuns(client);
   if (output !== 'text') return printData(terminal, output, await runs.added(body));

@@ -1,9 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
+import { collect, parseProject } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
-import { collect } from '../../connection/find-machine.ts';
-import { parseProject } from '../../args/project-value.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';
 
@@ -38,10 +37,7 @@ export function addSync(program: Command, context: Context): void {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
     const { syncProject } = await import('../../sync/sync-project.ts');
-    await syncProject(context, context.connect(), {
-      ...command.optsWithGlobals<SyncOptions>(),
-      url,
-    });
+    await syncProject(context, { ...command.optsWithGlobals<SyncOptions>(), url });
   });
 }
 

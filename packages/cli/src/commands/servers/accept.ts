@@ -1,9 +1,9 @@
-import { ApiError, UnreachableError } from '@muster/client';
-import type { RestoreBody } from '@muster/protocol';
 import { Option } from 'commander';
 import type { Command } from 'commander';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { RestoreBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineSocket } from '../../connection/endpoint-option.ts';
 import type { EndpointOptions } from '../../connection/endpoint-option.ts';

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { collect } from '../../args/option-values.ts';
 import type { SaveOptions } from '../../backups/save-backup.ts';
 import type { Context } from '../../connection/context.ts';
 
@@ -7,11 +8,7 @@ export function addBackup(program: Command, context: Context): void {
     .command('backup')
     .description('save all data of the cluster to one file')
     .argument('<file>', 'the file to write')
-    .option(
-      '--recipient <key>',
-      'encrypt for this public key of age; can be repeated',
-      (key: string, keys: readonly string[] | undefined) => [...(keys ?? []), key],
-    )
+    .option('--recipient <key>', 'encrypt for this public key of age; can be repeated', collect)
     .option('--without-files', 'leave out the files that travel with units')
     .option('--force', 'replace the file if it exists')
     .action(async (file: string, options: SaveOptions) => {

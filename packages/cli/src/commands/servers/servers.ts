@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
 import { maintainServers } from '../../servers/maintain-servers.ts';

@@ -1,20 +1,19 @@
 import type { Command } from 'commander';
-import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
-import { chooseUnits, heldNotice, reportConflicts, sortUnits } from '../../units/change-units.ts';
-import type { Context } from '../../connection/context.ts';
 import { failureAfterReasons, UsageError } from '../../args/errors.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { waitForUnits } from '../../units/wait-for-units.ts';
-import { printProjectNotice } from '../../units/project-notice.ts';
+import { parseProject } from '../../args/option-values.ts';
+import type { Context } from '../../connection/context.ts';
+import { isPattern } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
-import { nameList } from '../../output/fold-names.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
+import { nameList } from '../../output/fold-names.ts';
+import { openReporter, waitLimitMs, withBlockOptions } from '../../progress/change-options.ts';
+import type { BlockOptions } from '../../progress/change-options.ts';
 import { applyProject } from '../../projects/apply-project.ts';
 import { withoutFiles } from '../../projects/located-plan.ts';
-import { parseProject } from '../../args/project-value.ts';
+import { chooseUnits, heldNotice, reportConflicts, sortUnits } from '../../units/change-units.ts';
 import { printDataNotice } from '../../units/data-notice.ts';
+import { printProjectNotice } from '../../units/notices.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends BlockOptions, ConfirmOptions {
   readonly project?: string;
@@ -46,7 +45,7 @@ function destroyProject(context: Context, project: string, options: Options): Pr
   const limitMs = waitLimitMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const change = { project, request: { destroy: true }, locator: withoutFiles };
-  return applyProject(context, context.connect(), change, { ...options, ...limit, output });
+  return applyProject(context, change, { ...options, ...limit, output });
 }
 
 async function destroyUnits(
@@ -56,17 +55,13 @@ async function destroyUnits(
 ): Promise<void> {
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const { units, problems } = await chooseUnits(client, args, { context, reporter });
+  const { units, problems } = await chooseUnits(context, reporter, args);
+  const names = units.map(({ name }) => name);
   // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
-  if (context.terminal.canPrompt && units.length > 1 && args.some((arg) => /[*?[]/.test(arg)))
-    await confirm(context.terminal, options, `Destroy ${nameList(units.map(({ name }) => name))}?`);
-  const {
-    revision,
-    units: results,
-    isHeld,
-  } = units.length === 0
-    ? { revision: 0, units: [] }
-    : await client.destroyUnits(units.map(({ name }) => name));
+  if (context.terminal.canPrompt && units.length > 1 && args.some(isPattern))
+    await confirm(context.terminal, options, `Destroy ${nameList(names)}?`);
+  const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
+  const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
   printProjectNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
@@ -76,14 +71,13 @@ async function destroyUnits(
   }
   const { waited, triggered } = sortUnits(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
-    programDefaults[context.programName],
+    context.programName,
     () => options.block && !isHeld,
   );
   for (const unit of triggered) reporter.triggered(unit, 'destroy');
   if (isHeld) context.terminal.printError(heldNotice);
   await waitForUnits(
-    client,
-    { terminal: context.terminal, reporter },
+    { client, terminal: context.terminal, reporter },
     { units: waited, until: 'absent', afterRevision: revision, limitMs: waitLimitMs(options) },
   );
   reportConflicts(results);

@@ -1,16 +1,16 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ExplanationBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';
 import { expandRanges } from '../../args/expand-ranges.ts';
+import type { Context } from '../../connection/context.ts';
+import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
 import { machineLabels } from '../../output/machine-label.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
 import { matchUnits } from '../../units/select-units.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 
 interface Options extends DataOptions {
   readonly full?: boolean;
@@ -24,9 +24,8 @@ export function addExplain(program: Command, context: Context): void {
     .option('-l, --full', 'show a line for each machine, with its whole id')
     .addOption(dataOption())
     .action(async (args: string[], options: Options) => {
-      const client = context.connect();
-      const { found, problems } = await explainAll(client, args);
-      await print(context, client, found, options);
+      const { found, problems } = await explainAll(context.connect(), args);
+      await print(context, found, options);
       for (const problem of problems) context.terminal.printError(problem);
       if (problems.length > 0) {
         throw new OperationError(`${problems.length} of the arguments could not be explained`);
@@ -73,14 +72,13 @@ async function namesOf(
 }
 
 async function print(
-  { terminal }: Context,
-  client: ApiClient,
+  { terminal, connect }: Context,
   explanations: readonly ExplanationBody[],
   { output, full = false }: Options,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, explanations);
   if (explanations.length === 0) return;
-  const machineOf = machineLabels(await client.machines(), full);
+  const machineOf = machineLabels(await connect().machines(), full);
   const { hasColour } = terminal;
   const texts = explanations.map((each) =>
     explanationLines(each, { machineOf, full, hasColour }).join('\n'),

@@ -1,18 +1,18 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient, JournalOptions } from '@muster/client';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { parseCount } from '../../args/number-values.ts';
-import type { Context } from '../../connection/context.ts';
+import { ApiError } from '@muster/client';
+import type { ApiClient, JournalOptions } from '@muster/client';
 import { InterruptedError, OperationError, UsageError } from '../../args/errors.ts';
+import { expandRanges } from '../../args/expand-ranges.ts';
+import { parseCount } from '../../args/option-values.ts';
+import type { Context } from '../../connection/context.ts';
 import { findMachine, machineWords } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
-import { formatTable } from '../../output/table.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
-import { mergedFormats } from '../../output/journal-lines.ts';
-import { showMergedJournal } from '../../units/merged-journal.ts';
 import { isPattern, unitNameOf } from '../../directory/file-names.ts';
+import { mergedFormats } from '../../output/journal-lines.ts';
+import { formatTable } from '../../output/table.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import { showMergedJournal } from '../../units/merged-journal.ts';
 
 interface Options extends Omit<JournalOptions, 'lines'> {
   readonly lines?: number | 'all';
@@ -74,20 +74,15 @@ async function showJournal(
   };
   const isMerged = merge || project !== undefined || args.length > 1 || args.some(isPattern);
   if (!isMerged || context.programName === 'fleetctl')
-    return showOne(context, client, units[0] ?? '', query);
-  const obstacle = await showMerged(
-    context,
-    client,
-    { units, ...(project === undefined ? {} : { project }) },
-    query,
-  );
-  if (obstacle !== null) throw obstacle;
+    return showOne(context, units[0] ?? '', query);
+  const selection = { units, ...(project === undefined ? {} : { project }) };
+  const blocker = await showMerged(context, selection, query);
+  if (blocker !== null) throw blocker;
 }
 
 /** Shows a merged journal and returns null, or returns the reason why merging is impossible. */
 async function showMerged(
   context: Context,
-  client: ApiClient,
   selection: { readonly units: readonly string[]; readonly project?: string },
   { output: format = 'short', ...query }: Query,
 ): Promise<Error | null> {
@@ -99,7 +94,7 @@ async function showMerged(
   const request = { ...selection, ...query };
   try {
     const isInterrupted = await untilInterrupted((signal) =>
-      showMergedJournal(context, client, { request, format, signal }),
+      showMergedJournal(context, { request, format, signal }),
     );
     if (isInterrupted && query.follow !== true) throw new InterruptedError('interrupted');
     return null;
@@ -111,12 +106,8 @@ async function showMerged(
   }
 }
 
-async function showOne(
-  context: Context,
-  client: ApiClient,
-  unit: string,
-  query: Query,
-): Promise<void> {
+async function showOne(context: Context, unit: string, query: Query): Promise<void> {
+  const client = context.connect();
   const { terminal, programName } = context;
   try {
     const isInterrupted = await untilInterrupted(async (signal) => {
@@ -127,8 +118,7 @@ async function showOne(
   } catch (error) {
     if (error instanceof ApiError && error.code === 'several-machines') {
       const mayMerge = programName === 'musterctl';
-      if (mayMerge && (await showMerged(context, client, { units: [unit] }, query)) === null)
-        return;
+      if (mayMerge && (await showMerged(context, { units: [unit] }, query)) === null) return;
       throw new OperationError(await chooseOne(client, unit), { cause: error });
     }
     throw programName === 'fleetctl' ? inFleetsWords(error, unit) : error;

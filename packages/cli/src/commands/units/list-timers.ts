@@ -1,12 +1,11 @@
-import type { TimersBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
+import type { TimersBody } from '@muster/protocol';
+import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { ageText } from '../../output/age.ts';
-import { localMinute } from '../../output/local-time.ts';
 import { machineLabel } from '../../output/machine-label.ts';
+import { ageText, localMinute } from '../../output/time-text.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
 type Row = TimersBody['timers'][number];
@@ -16,8 +15,7 @@ export function addListTimers(program: Command, context: Context): void {
     .description('list timers with their next and last runs')
     .argument('[unit...]', 'only these timers, or the timers of these services')
     .action(async (units: string[], options: ListOptions) => {
-      const client = context.connect();
-      const { timers } = await client.timers().catch(explainOldVersion);
+      const { timers } = await context.connect().timers().catch(explainOldVersion);
       const chosen = new Set([
         ...filterByUnit(units, timers, ({ unit }) => unit),
         ...filterByUnit(units, timers, ({ unit }) => unit.replace(/timer$/, 'service')),
@@ -25,7 +23,7 @@ export function addListTimers(program: Command, context: Context): void {
       ]);
       const rows = timers.filter((row) => chosen.has(row));
       await printList(context, columns(options.full === true, Date.now()), options, rows);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
 }
 

@@ -1,13 +1,13 @@
+import type { Command } from 'commander';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/assert-current.ts';
+import { assertCurrent } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { machineLabels } from '../../output/machine-label.ts';
 import { machinesFor, statesOf, withUnitFilters } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
+import { machineLabels } from '../../output/machine-label.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
 export function addListUnitFiles(program: Command, context: Context): void {
@@ -19,7 +19,7 @@ export function addListUnitFiles(program: Command, context: Context): void {
     .argument('[unit...]', 'only units with these names or patterns')
     .action(async (args: string[], options: ListOptions & FilterOptions) => {
       const isFleetctl = context.programName === 'fleetctl';
-      const defaultColumns = columnsFor(() => '', { ...options, isFleetctl });
+      const defaultColumns = columnsFor(() => '', options, isFleetctl);
       const shown = chooseColumns(defaultColumns, options, context.programName);
       if (isFleetctl && shown.includes('tmachine')) {
         context.terminal.printError(
@@ -33,21 +33,17 @@ export function addListUnitFiles(program: Command, context: Context): void {
         client.units(),
         machinesFor(client, showsMachines, options),
       ]);
-      const columns = columnsFor(machineLabels(machines, options.full === true), {
-        ...options,
-        isFleetctl,
-      });
+      const machineOf = machineLabels(machines, options.full === true);
+      const columns = columnsFor(machineOf, options, isFleetctl);
       const chosen = filterByUnit(args, units, ({ name }) => name).filter(
         (unit) => isIn(unit, states) && isOn(unit, chosenIds),
       );
       await printList(context, columns, options, chosen);
-      assertCurrent(context, client);
+      assertCurrent(context);
     });
 }
 
-const fields = Object.keys(
-  columnsFor(() => '', { output: 'table', legend: true, isFleetctl: false }).cells,
-);
+const fields = Object.keys(columnsFor(() => '', {}, false).cells);
 
 function isIn(unit: UnitBody, states: ReadonlySet<string> | null): boolean {
   return states === null || states.has(unit.desiredState) || states.has(unit.currentState);
@@ -60,7 +56,8 @@ function isOn({ machines }: UnitBody, chosenIds: ReadonlySet<string> | null): bo
 /** @param isFleetctl - whether only machines with the role `holder` are shown */
 function columnsFor(
   machineOf: (id: string) => string,
-  { full, isFleetctl }: ListOptions & { readonly isFleetctl: boolean },
+  { full }: Pick<ListOptions, 'full'>,
+  isFleetctl: boolean,
 ): Columns<UnitBody> {
   const machines = (unit: UnitBody): string => {
     const shown = unit.machines

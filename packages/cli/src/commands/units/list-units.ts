@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/assert-current.ts';
+import { assertCurrent } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { groupFields, groupList } from '../../lists/group-list.ts';
 import { withUnitFilters } from '../../lists/list-filters.ts';
@@ -33,7 +33,7 @@ async function show<T>(list: ListOfStates<T>, context: Context, options: Options
   const [states, others] = await Promise.all([client.statesAfter(0), list.others(client)]);
   const { columns, items } = list.select(states, others);
   await printList(context, columns, options, items);
-  assertCurrent(context, client);
+  assertCurrent(context);
 }
 
 async function watch<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {

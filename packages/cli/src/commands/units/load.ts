@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
 import type { Context } from '../../connection/context.ts';
+import { withBlockOptions } from '../../progress/change-options.ts';
 import { launchUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
 

@@ -1,23 +1,22 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Command } from 'commander';
 import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
+import { explainOldVersion } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { followToEnd } from '../../progress/follow.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
+import { withMachineLabels } from '../../output/machine-label.ts';
 import { printable } from '../../output/plain-text.ts';
-import { waitLimitMs } from '../../progress/block-options.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { printMoveNotice } from '../../units/change-notice.ts';
-import { waitForUnits } from '../../units/wait-for-units.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import { openReporter, waitLimitMs } from '../../progress/change-options.ts';
+import { followToEnd } from '../../progress/follow.ts';
 import type { WaitOptions } from '../../progress/follow.ts';
+import { printMoveNotice } from '../../units/notices.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
 
 type Options = DataOptions & ConfirmOptions & WaitOptions;
 
@@ -75,7 +74,7 @@ async function move(
     const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
     const limitMs = waitLimitMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
-    await waitForUnits(client, { terminal, reporter }, plan);
+    await waitForUnits({ client, terminal, reporter }, plan);
     return;
   }
   const others = units.filter((unit) => unit !== name);

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
+import type { Context } from '../../connection/context.ts';
+import { findMachines, withMachines } from '../../connection/find-machine.ts';
+import { withBlockOptions } from '../../progress/change-options.ts';
+import type { BlockOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
 import type { Choice } from '../../units/change-units.ts';
 import type { SelectableUnit } from '../../units/known-units.ts';
-import type { Context } from '../../connection/context.ts';
-import { findMachines, withMachines } from '../../connection/find-machine.ts';
 
 interface RestartOptions extends BlockOptions {
   readonly machine?: readonly string[];

@@ -1,25 +1,22 @@
 import path from 'node:path';
-import { parseUnitName } from '@muster/core';
 import type { Command } from 'commander';
-import { parseCount } from '../../args/number-values.ts';
-import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
-import { rollingWait } from '../../units/change-notice.ts';
-import { reportConflicts, sortUnits } from '../../units/change-units.ts';
+import { parseUnitName } from '@muster/core';
+import { UsageError } from '../../args/errors.ts';
+import { parseCount } from '../../args/option-values.ts';
+import type { Context } from '../../connection/context.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import type { Context } from '../../connection/context.ts';
-import { UsageError } from '../../args/errors.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
+import { openReporter, waitLimitMs, withBlockOptions } from '../../progress/change-options.ts';
+import { reportConflicts, sortUnits } from '../../units/change-units.ts';
 import { printDataNotice } from '../../units/data-notice.ts';
+import { printProjectNotice, rollingWait } from '../../units/notices.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
 import { planUnits } from '../../units/plan-units.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { printProjectNotice } from '../../units/project-notice.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
 import { typedName } from '../../units/template-hint.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends LaunchOptions, ConfirmOptions {
@@ -80,35 +77,31 @@ async function carryOut(
   options: Options,
 ): Promise<void> {
   const client = context.connect();
-  const output = { terminal: context.terminal, reporter: await openReporter(context, options) };
+  const reporter = await openReporter(context, options);
+  const output = { client, terminal: context.terminal, reporter };
   const limitMs = waitLimitMs(options);
   const started =
     args.length === 0
       ? { revision: 0, results: [] }
-      : await submitUnits(context, {
-          args,
-          replace: false,
-          desiredState: 'launched',
-          output: options.output,
-        });
+      : await submitUnits(context, { args, desiredState: 'launched', output: options.output });
   const destroyed =
     plan.destroy.length === 0
       ? { revision: 0, units: [] }
       : await client.destroyUnits(plan.destroy);
   const named = started.results.filter(({ isStoredOnly }) => !isStoredOnly);
   printProjectNotice(context, [...named, ...destroyed.units]);
-  const up = sortUnits(named, programDefaults[context.programName], () => options.block);
-  for (const unit of up.triggered) output.reporter.triggered(unit, 'start');
+  const up = sortUnits(named, context.programName, () => options.block);
+  for (const unit of up.triggered) reporter.triggered(unit, 'start');
   const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));
-  const down = sortUnits(gone, programDefaults[context.programName], () => options.block);
-  for (const unit of down.triggered) output.reporter.triggered(unit, 'destroy');
-  await waitForUnits(client, output, {
+  const down = sortUnits(gone, context.programName, () => options.block);
+  for (const unit of down.triggered) reporter.triggered(unit, 'destroy');
+  await waitForUnits(output, {
     units: down.waited,
     until: 'absent',
     afterRevision: destroyed.revision,
     limitMs,
   });
-  await waitForUnits(client, output, {
+  await waitForUnits(output, {
     units: up.waited,
     until: 'launched',
     ...rollingWait(named),

@@ -1,13 +1,9 @@
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
 import type { Context } from '../../connection/context.ts';
+import { withBlockOptions } from '../../progress/change-options.ts';
 import { planUnits } from '../../units/plan-units.ts';
 import { launchUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
-
-interface DryRun {
-  readonly dryRun?: boolean;
-}
 
 export function addStart(program: Command, context: Context): void {
   withBlockOptions(program.command('start'))
@@ -16,7 +12,7 @@ export function addStart(program: Command, context: Context): void {
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .option('--dry-run', 'only show where the units would go')
-    .action((args: string[], options: LaunchOptions & DryRun) => {
+    .action((args: string[], options: LaunchOptions & { readonly dryRun?: boolean }) => {
       const plan = { args, desiredState: 'launched' } as const;
       if (options.dryRun === true) return planUnits(context, { ...plan, options });
       return launchUnits(context, { ...plan, verb: 'start', options });

@@ -1,4 +1,5 @@
-import { ApiError } from '@muster/client';
+import type { Command } from 'commander';
+import { ApiError, nullFor } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import {
   checkNote,
@@ -11,26 +12,23 @@ import {
 import { downloadPhrase } from '@muster/core/files';
 import { keptNote } from '@muster/core/recovery';
 import type { FailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { causeLines } from '../../output/cause-lines.ts';
-import { clusterLines } from '../../output/cluster-lines.ts';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
 import { exitStatus, UnitStatusError } from '../../args/errors.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
 import { programDefaults } from '../../args/program-defaults.ts';
-import { isUnavailable } from '../../connection/is-unavailable.ts';
-import { knownOrKeptUnits } from '../../units/known-units.ts';
-import type { SelectableUnit } from '../../units/known-units.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { unfinishedLine } from '../../projects/rollout-lines.ts';
-import { rebootLines } from '../../updates/update-lines.ts';
-import { selectUnits } from '../../units/select-units.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { assertCurrent, isUnavailable } from '../../connection/api-errors.ts';
+import type { Context } from '../../connection/context.ts';
+import { findMachine, machineWords } from '../../connection/find-machine.ts';
 import { templateLine } from '../../lists/unit-groups.ts';
 import { isWell } from '../../lists/unit-rows.ts';
+import { causeLines } from '../../output/cause-lines.ts';
+import { clusterLines } from '../../output/cluster-lines.ts';
 import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
+import { dataOption, printData } from '../../output/print-data.ts';
+import type { DataOptions } from '../../output/print-data.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { unfinishedLine } from '../../projects/rollout-lines.ts';
+import { knownOrKeptUnits } from '../../units/known-units.ts';
+import { selectUnits } from '../../units/select-units.ts';
+import { rebootLines } from '../../updates/update-lines.ts';
 
 interface Options extends DataOptions {
   readonly machine?: string;
@@ -52,17 +50,14 @@ export function addStatus(program: Command, context: Context): void {
     )
     .addOption(dataOption())
     .action((args: string[], options: Options) => {
-      const client = context.connect();
-      if (args.length === 0) return showCluster(context, client, options);
-      return showUnits(context, client, { args, options });
+      return args.length === 0
+        ? showCluster(context, options)
+        : showUnits(context, { args, options });
     });
 }
 
-async function showCluster(
-  context: Context,
-  client: ApiClient,
-  { output }: Options,
-): Promise<void> {
+async function showCluster(context: Context, { output }: Options): Promise<void> {
+  const client = context.connect();
   const { terminal } = context;
   const cluster = await client.cluster().catch(async (error: unknown) => {
     if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
@@ -91,18 +86,14 @@ async function showCluster(
     terminal.print(lines.join('\n'));
   }
   try {
-    assertCurrent(context, client);
+    assertCurrent(context);
   } catch (error) {
     await showDaemonStatus(terminal, client);
     throw error;
   }
 }
 
-/** Returns null if musterd is too old to have the endpoint, and rethrows other errors. */
-function nullIfOlder(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'no-such-path') return null;
-  throw error;
-}
+const nullIfOlder = nullFor('no-such-path');
 
 /** Prints the status of the contacted musterd itself, for when it cannot reach the cluster. */
 async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<void> {
@@ -111,11 +102,9 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
 }
 
 /** Prints what the cluster knows about each unit. It sends no request to the machines. */
-async function showData(
-  context: Context,
-  client: ApiClient,
-  { args, options: { output } }: StatusRequest,
-): Promise<void> {
+async function showData(context: Context, { args, options }: StatusRequest): Promise<void> {
+  const { output } = options;
+  const client = context.connect();
   const { terminal } = context;
   if (output === 'text') return;
   const { units, missing } = selectUnits(args, await knownOrKeptUnits(client, args));
@@ -133,25 +122,19 @@ async function showData(
 }
 
 /** @throws {UnitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
-async function showUnits(
-  context: Context,
-  client: ApiClient,
-  request: StatusRequest,
-): Promise<void> {
+async function showUnits(context: Context, request: StatusRequest): Promise<void> {
   const show = request.options.output === 'text' ? showStatus : showData;
   try {
-    await show(context, client, request);
+    await show(context, request);
   } catch (error) {
     if (!isUnavailable(error)) throw error;
     throw new UnitStatusError(unknownStatus(context), error.message, { cause: error });
   }
 }
 
-async function showStatus(
-  context: Context,
-  client: ApiClient,
-  { args, options: { machine } }: StatusRequest,
-): Promise<void> {
+async function showStatus(context: Context, { args, options }: StatusRequest): Promise<void> {
+  const { machine } = options;
+  const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
   const selection = selectUnits(args, await knownOrKeptUnits(client, args));
@@ -160,7 +143,7 @@ async function showStatus(
   let isFirst = true;
   for (const unit of selection.units) {
     if (parseUnitName(unit.name).isTemplate && programName === 'musterctl') {
-      statuses.push(await showGroup(context, client, unit.name));
+      statuses.push(await showGroup(context, unit.name));
       continue;
     }
     const { keptOn = [] } = unit;
@@ -171,7 +154,7 @@ async function showStatus(
       statuses.push(programName === 'fleetctl' ? exitStatus.failed : notActive);
     }
     for (const machineId of machineIds) {
-      const text = await statusOrNull(context, client, { unit, machine: machineId });
+      const text = await fetchStatus(context, unit.name, machineId);
       if (text === null) {
         statuses.push(unknownStatus(context));
         continue;
@@ -194,11 +177,8 @@ async function showStatus(
 }
 
 /** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */
-async function showGroup(
-  { terminal }: Context,
-  client: ApiClient,
-  template: string,
-): Promise<number> {
+async function showGroup({ terminal, connect }: Context, template: string): Promise<number> {
+  const client = connect();
   const [units, states] = await Promise.all([client.units(), client.statesAfter(0)]);
   const { text, areAllActive } = templateLine(template, units, states);
   terminal.print(text);
@@ -282,13 +262,13 @@ function unknownStatus({ programName }: Context): number {
  * Fetches `systemctl status` from a machine. If the machine is unreachable, this prints the error
  * and returns null, so that the other machines are still queried.
  */
-async function statusOrNull(
-  { terminal }: Context,
-  client: ApiClient,
-  { unit: { name }, machine }: { readonly unit: SelectableUnit; readonly machine: string },
+async function fetchStatus(
+  { terminal, connect }: Context,
+  name: string,
+  machine: string,
 ): Promise<string | null> {
   try {
-    return await client.status(name, machine);
+    return await connect().status(name, machine);
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 502) throw error;
     terminal.printError(`Unit ${name}: ${error.message}`);

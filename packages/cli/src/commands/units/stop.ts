@@ -1,16 +1,16 @@
+import type { Command } from 'commander';
 import { nullFor } from '@muster/client';
 import type { UnitRequest } from '@muster/protocol';
-import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
+import type { ProgramName } from '../../args/program-name.ts';
+import type { Context } from '../../connection/context.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { stopConsequence } from '../../units/change-notice.ts';
+import { withBlockOptions } from '../../progress/change-options.ts';
+import type { BlockOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
 import type { Choice } from '../../units/change-units.ts';
 import type { SelectableUnit } from '../../units/known-units.ts';
-import type { Context } from '../../connection/context.ts';
-import type { ProgramName } from '../../args/program-name.ts';
+import { stopConsequence } from '../../units/notices.ts';
 
 export function addStop(program: Command, context: Context): void {
   withBlockOptions(program.command('stop'))

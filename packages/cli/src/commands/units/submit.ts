@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { reportConflicts } from '../../units/change-units.ts';
 import type { Context } from '../../connection/context.ts';
-import { openReporter, withReportOption } from '../../progress/report-option.ts';
-import type { ReportOptions } from '../../progress/report-option.ts';
+import { openReporter, withReportOption } from '../../progress/change-options.ts';
+import type { ReportOptions } from '../../progress/change-options.ts';
+import { reportConflicts } from '../../units/change-units.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 
 interface Options extends ReportOptions {
@@ -18,9 +18,7 @@ export function addSubmit(program: Command, context: Context): void {
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .action(async (args: string[], options: Options) => {
       const reporter = await openReporter(context, options);
-      const { replace = false, rolling = false } = options;
-      const submission = { args, replace, rolling, desiredState: null, output: options.output };
-      const { results } = await submitUnits(context, submission);
+      const { results } = await submitUnits(context, { ...options, args, desiredState: null });
       for (const unit of results) reporter.stored(unit, { isOnly: true });
       reportConflicts(results);
     });

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
-import { changeUnits } from '../../units/change-units.ts';
 import type { Context } from '../../connection/context.ts';
+import { withBlockOptions } from '../../progress/change-options.ts';
+import type { BlockOptions } from '../../progress/change-options.ts';
+import { changeUnits } from '../../units/change-units.ts';
 
 export function addUnload(program: Command, context: Context): void {
   withBlockOptions(program.command('unload'))

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import type { Command } from 'commander';
 import {
   groupBy,
   parseIfValid,
@@ -9,25 +10,25 @@ import {
 } from '@muster/core';
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
 import { OperationError, UsageError } from '../../args/errors.ts';
+import { parseProject } from '../../args/option-values.ts';
+import type { Context } from '../../connection/context.ts';
 import { hasType, unitNameOf } from '../../directory/file-names.ts';
 import { placeOfLine } from '../../directory/merge-options.ts';
 import { problemLine } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
 import { FileBinder } from '../../files/file-binder.ts';
+import { counted } from '../../output/plain-text.ts';
 import { dataOption, printData } from '../../output/print-data.ts';
 import type { DataOptions } from '../../output/print-data.ts';
-import { parseProject } from '../../args/project-value.ts';
+import { askGenerator } from '../../units/ask-generator.ts';
+import { partedContainers } from '../../units/parted-containers.ts';
+import { readUnitFile } from '../../units/read-unit-file.ts';
 import { findSources, unreadDropIns } from '../../units/unit-sources.ts';
 import type { UnitSource } from '../../units/unit-sources.ts';
 import { verifyUnit } from '../../units/verify-unit.ts';
 import type { Finding } from '../../units/verify-unit.ts';
-import { askGenerator } from '../../units/ask-generator.ts';
-import { partedContainers } from '../../units/parted-containers.ts';
-import { readUnitFile } from '../../units/read-unit-file.ts';
 
 /** The object that `-o json` prints for each finding. */
 interface FileFinding extends Finding {
@@ -77,7 +78,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
           "warning: systemd-analyze is missing, so systemd's own options are not checked",
         );
       }
-      const total = files(countFiles(sources, found.problems));
+      const total = counted(countFiles(sources, found.problems), 'unit file');
       if (output === 'text') for (const finding of findings) terminal.print(lineText(finding));
       else await printData(terminal, output, findings);
       const invalidFiles = new Set(
@@ -267,8 +268,4 @@ async function readContent(
 function lineText({ file, line, severity, message }: FileFinding): string {
   const prefix = severity === 'warning' ? 'warning: ' : '';
   return problemLine({ path: file, line, message: `${prefix}${message}` });
-}
-
-function files(count: number): string {
-  return count === 1 ? '1 unit file' : `${count} unit files`;
 }

@@ -1,0 +1,230 @@
+/** The help of the verbs that make this machine a part of a cluster. */
+export const setupHelp = {
+  init: {
+    details:
+      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. If it is interrupted, run it again.',
+    examples: [
+      ['init', 'makes a cluster of one machine, also from the data of musterd --dev'],
+      ['init --address 10.0.0.1', 'listens on this address, not on that of the default route'],
+    ],
+  },
+  join: {
+    details:
+      'It needs root. The token decides whether the machine becomes a server or a worker. A machine that the cluster knows needs none, for example after a restore; an old server sets its data aside and copies the new. If it is interrupted, run it again.',
+    examples: [
+      ['join --wait 10m 10.0.0.1 -', 'reads the token from stdin; waits for a server'],
+      ['join 10.0.0.9', 'brings this machine back, to the server at that address'],
+    ],
+  },
+  'set-address': {
+    details:
+      'It needs root, and a majority of the servers. It restarts etcd and musterd at the new address, and has the other machines told. Units keep running. If it is interrupted, run it again.',
+    examples: [['set-address 10.0.0.7', 'takes this address, not that of the default route']],
+  },
+  leave: {
+    details:
+      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine.',
+    examples: [['leave', 'drains this machine, and removes its certificates and data']],
+  },
+  restore: {
+    details:
+      'It needs root. It is refused while the cluster has a majority of its servers. Workers follow by themselves, units keep their processes, and no unit changes before "musterctl accept". If it is interrupted, run it again.',
+    examples: [
+      ['restore m1.backup --identity key.txt', 'makes this machine the only server'],
+      ['restore --dry-run m1.backup', 'checks the file and lists its contents'],
+    ],
+  },
+  recover: {
+    details:
+      'It needs root. It is "restore" from the data of this server, for a cluster that has lost most of its servers for good. It is refused if another server has newer data. If it is interrupted, run it again.',
+    examples: [['recover', 'makes this server the only one']],
+  },
+} as const;
+
+/** The help of the verbs about machines, servers and cluster settings. */
+export const machineHelp = {
+  'list-machines': {
+    examples: [
+      ['list-machines -o wide', 'lists the machines with all columns'],
+      [
+        'list-machines --metadata disk=ssd --state present',
+        'lists present machines with this metadata',
+      ],
+    ],
+  },
+  metadata: {
+    examples: [['metadata set 10.0.0.2 disk=ssd', 'sets a key that MachineMetadata= can require']],
+  },
+  'metadata set': {
+    examples: [['metadata set 1a2b3c4d disk=ssd rack=7', 'sets two keys of a machine']],
+  },
+  'metadata remove': {
+    examples: [['metadata remove 1a2b3c4d rack', 'removes a key']],
+  },
+  cordon: {
+    details:
+      'The cordon also lasts through a reboot. Units that are there stay, and can be started and restarted. "explain" names the cordon if it keeps a unit off a machine.',
+    examples: [
+      ['cordon node-3', 'gives a machine no new units'],
+      ['cordon --reason "new disk on Monday" node-3', 'records a reason for others to see'],
+    ],
+  },
+  uncordon: {
+    examples: [['uncordon node-3', 'gives the machine new units again']],
+  },
+  drain: {
+    details:
+      'Services keep running until they are up elsewhere. Units that must not run twice are stopped first, as far as MaxUnavailable= allows. Timers are stopped, and running jobs may finish. The machine takes no units until uncordon. The command waits for the drain. Ctrl-C ends only the waiting.',
+    examples: [
+      ['drain node-3', 'takes a machine out of service'],
+      ['drain node-3 --strict', 'fails if a service has to stay and keeps running'],
+      ['drain node-3 --dry-run', 'shows what would become of its units'],
+    ],
+  },
+  move: {
+    details:
+      'Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. To take them along, stop the unit, copy the data, and then move and start it.',
+    examples: [['move ledger node-1', 'moves a service to this machine']],
+  },
+  servers: { examples: [['servers', 'shows which servers vote and answer']] },
+  'servers list': {
+    details:
+      'The last line says how many more servers may fail. It works without a majority, and also lists the members of an etcd that you run yourself.',
+    examples: [['servers list -o wide', 'adds the ids, and the maintenance that is due']],
+  },
+  backup: {
+    details:
+      'The file has the keys of the cluster and all credentials, so whoever reads it can be root on all machines. It works without a majority. Each server also saves a backup without files each hour, in /var/lib/muster/backups.',
+    examples: [
+      ['backup shop.backup', 'saves the cluster with the files of its units'],
+      ['backup shop.backup --recipient age1…', 'encrypts it for a key of age-keygen'],
+    ],
+  },
+  accept: {
+    details:
+      'After a restore no unit changes until you accept it. A unit that the backup would stop or restart is kept. Where musterd does not trust its store, run this as root on that machine.',
+    examples: [
+      ['accept', 'says what will happen, asks, and ends the hold'],
+      ['accept --save kept', 'writes the files of the kept units into kept/'],
+      ['accept --replace api', 'lets the backup win over the kept api.service'],
+    ],
+  },
+  notify: { examples: [['notify set --webhook url.txt', 'reports what goes wrong']] },
+  'notify set': {
+    details:
+      'The leader reports when a cause that "status" shows begins and ends. URLs are secrets, so they come from files and are never shown. A setting that you leave out stays as it is.',
+    examples: [
+      ['notify set --webhook url.txt', 'posts JSON to the URL in url.txt'],
+      ['notify set --unit alert', 'runs alert.service for each message'],
+      ['notify set --heartbeat -', 'asks for a URL to call each minute'],
+    ],
+  },
+  'notify show': { examples: [['notify show', 'also lists the open causes']] },
+  'notify test': { examples: [['notify test', 'fails if a receiver does not answer']] },
+  'notify off': { examples: [['notify off', 'also drops what is not delivered']] },
+  reboot: {
+    details:
+      'Machines are taken in the order of zone and name. The slots of "updates" say how many may be out at once, by default one. A slot is free again when its machine has stayed healthy for a while. The window of "updates" is ignored. Ctrl-C ends only the waiting; uncordon cancels the reboot.',
+    examples: [
+      ['reboot node-1 node-2', 'reboots two machines while their services stay up'],
+      ['reboot node-1 --dry-run', 'shows what would move, be down, or stand in the way'],
+    ],
+  },
+  updates: { examples: [['updates', 'shows which machines need a reboot']] },
+  'updates show': {
+    examples: [['updates show -o json', 'prints it as JSON, with all settings']],
+  },
+  'updates set': {
+    details:
+      'slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes zone or window.',
+    examples: [
+      ['updates set slots=1', 'reboots one machine after the other, at any time'],
+      ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
+      ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
+    ],
+  },
+  'updates pause': { examples: [['updates pause', 'pauses the group default']] },
+  'updates resume': { examples: [['updates resume workers', 'resumes this group']] },
+  'updates off': { examples: [['updates off', 'turns automatic reboots off']] },
+  machine: {
+    examples: [['machine forget 1a2b3c4d', 'removes the records of a machine that is gone']],
+  },
+  'machine forget': {
+    details:
+      'Their units are placed on other machines, and those with Sticky=yes begin without their data. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs.',
+    examples: [
+      ['machine forget 1a2b3c4d', 'shows its units, asks, and forgets it'],
+      ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'forgets two machines without asking'],
+    ],
+  },
+  brake: {
+    examples: [
+      ['brake', 'shows whether units of absent machines are held back'],
+      ['brake release', 'shows these units, asks, and places them elsewhere'],
+    ],
+  },
+  rebalance: {
+    examples: [
+      ['rebalance --dry-run', 'shows what would be moved'],
+      ['rebalance', 'shows the moves, makes them, and waits'],
+      ['rebalance stop', 'begins no more moves'],
+    ],
+  },
+  'rebalance run': {
+    details:
+      'Units move to machines that fit their preferences better, spread them better, or are clearly less loaded. A service keeps running until it is up on its new machine. Timers, sockets, mounts and units with OnPartition=stop are stopped first. Units move one after the other, and no more move if one fails on its new machine. With "cluster set rebalance=auto", this happens whenever a machine joins or comes back.',
+    examples: [
+      ['rebalance --max 1', 'makes only the first move'],
+      ['rebalance --at-once 4 --no-block', 'makes four moves at a time, without waiting'],
+    ],
+  },
+  'rebalance stop': {
+    details: 'Moves that have begun are completed. It also clears a rebalance that has failed.',
+    examples: [['rebalance stop', 'begins no more moves']],
+  },
+  'servers maintain': {
+    details:
+      'The servers restart and defragment etcd by themselves, one at a time. With fewer than three voters that pauses etcd, so they wait for this command if the pause could stop units with OnPartition=stop. It also repeats work that has failed.',
+    examples: [['servers maintain', 'does all that is due, and waits']],
+  },
+  'brake show': {
+    details:
+      'The brake goes on when at least three machines are absent, and more are absent than present. It goes off when they are back.',
+    examples: [['brake show -o json', 'prints it as JSON']],
+  },
+  'brake release': {
+    details:
+      'If you name machines, the units of the others stay held back. If a machine comes back and vanishes again, the brake applies to it again.',
+    examples: [
+      ['brake release', 'shows the units that are held back, asks, and places them elsewhere'],
+      ['brake release --yes 1a2b3c4d', 'accepts the loss of one machine without asking'],
+    ],
+  },
+  cluster: {
+    examples: [['cluster', 'shows the settings of the cluster']],
+  },
+  'cluster show': {
+    examples: [['cluster show -o json', 'prints it as JSON']],
+  },
+  'cluster set': {
+    details:
+      'Among equally good machines, placement=spread chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources.',
+    examples: [
+      ['cluster set placement=pack', 'fills one machine after the other'],
+      ['cluster set placement=spread', 'chooses the least loaded machine again'],
+    ],
+  },
+  ssh: {
+    details:
+      "It runs this system's ssh(1) with the address of the machine, so your ssh configuration, agent and known hosts apply. All words after the target are the command, including options. ssh joins them with spaces, and the remote shell splits them again. The exit status is that of the command, or 255 if ssh itself fails.",
+    examples: [
+      ['ssh 1a2b3c4d', 'logs in to a machine'],
+      ['ssh web@1 -- ss -tlnp', 'runs a command on the machine that has an instance'],
+      [
+        'ssh --machine 10.0.0.2 -t sudo systemctl status',
+        'runs a command that may ask for a password',
+      ],
+      ['ssh --tunnel admin@bastion web@1', 'logs in through another host'],
+    ],
+  },
+} as const;

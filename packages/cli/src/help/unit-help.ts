@@ -1,0 +1,241 @@
+const waiting =
+  'The command waits until the units have reached their state, and prints a line for each. Ctrl-C ends only the waiting.';
+const naming =
+  "A name without a type is a service. {1..5} and {a,b} are expanded, also in quotes. Patterns such as 'web@*' match units of the cluster.";
+
+/** The help of the verbs that change units. */
+export const changeHelp = {
+  submit: {
+    details:
+      'If one file is refused, nothing is stored. If the cluster has a different file of the same name, you need --replace.',
+    examples: [
+      ['submit units/web@.service', 'stores a template'],
+      ['submit --replace units', 'stores all unit files of a directory, and replaces old ones'],
+    ],
+  },
+  load: {
+    details: `Use it for a service that a timer, a socket or a path starts. A launched unit is stopped. ${waiting}`,
+    examples: [
+      ['load units/cleanup-tmp.service', 'puts a service on a machine, for its timer to start'],
+    ],
+  },
+  start: {
+    details: `Unit files are stored first. An instance uses the template beside its path, or else the one in the cluster. A unit that has failed or was stopped is started again. A running unit and a finished oneshot are left alone. ${naming} ${waiting}`,
+    examples: [
+      ['start units/web.service', 'stores a unit file and runs it'],
+      ['start units/web@{1..3}', 'runs three instances of units/web@.service'],
+      ['start --no-block web@4', 'runs an instance of a stored template, without waiting'],
+      ['start --dry-run units/web@{1..3}', 'says where they would go, and starts nothing'],
+    ],
+  },
+  stop: {
+    details: `This includes units that a timer, a socket or another unit has started, which may start them again. ${naming} ${waiting}`,
+    examples: [
+      ['stop web@3', 'stops one instance; it stays loaded on its machine'],
+      ["stop 'web@*'", 'stops all of them'],
+    ],
+  },
+  unload: {
+    details: `The unit file stays in the cluster. ${naming} ${waiting}`,
+    examples: [['unload web@3', 'stops an instance and takes it off its machine']],
+  },
+  run: {
+    details:
+      "The command has the unit's user, credentials and files. Ctrl-C and --timeout stop it. The exit status is the command's; 125: nothing was started; 255: the result is unknown.",
+    examples: [
+      ['run web -- ./manage migrate', 'runs a command beside the service'],
+      ['run nightly', 'runs the job of a timer now'],
+    ],
+  },
+  restart: {
+    details: `A unit that is only loaded is started. ${naming} ${waiting}`,
+    examples: [
+      ['restart web@1', 'restarts an instance on its machine'],
+      ["restart --rolling 'web@*'", 'restarts all instances, one after the other'],
+      ['restart node-report --machine 10.0.0.2', 'restarts a global unit on one machine only'],
+    ],
+  },
+  scale: {
+    details: `Instances are numbered from 1. Missing ones are started. Those with higher numbers are destroyed after a confirmation. Instances without a number, such as web@blue, are left alone. ${waiting}`,
+    examples: [
+      ['scale units/web@ 3', 'runs web@1 to web@3 of units/web@.service, and no others'],
+      ['scale --dry-run web@ 5', 'says where web@4 and web@5 would go'],
+      ['scale --yes web@ 1', 'destroys all but web@1 without asking'],
+    ],
+  },
+  destroy: {
+    details: `${naming} ${waiting}`,
+    examples: [
+      ["destroy 'web@*'", 'removes all instances, and the template'],
+      ['destroy --block-attempts 5 web@1', 'waits for 10 seconds at most'],
+      ['destroy --project shop', 'shows the units of a project, asks, and removes them'],
+    ],
+  },
+} as const;
+
+/** The help of the verbs that apply directories of unit files. */
+export const projectHelp = {
+  plan: {
+    details:
+      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. Nothing is stored. The exit status is 1 if an apply would be refused.',
+    examples: [
+      ['plan units production', 'compares a directory and a layer over it with the cluster'],
+      ['plan --exit-code --reset units', 'also ends with 4 if something was changed by hand'],
+    ],
+  },
+  apply: {
+    details:
+      'It shows the plan and asks; without a terminal it needs --yes or --plan. Instances are replaced one after the other, and when one fails, the others stay as they are. It waits until the rollout is done, or stuck (exit status 1). Ctrl-C and --timeout end the waiting, not the rollout.',
+    examples: [
+      ['apply units', 'shows the plan, asks, and carries it out'],
+      ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
+      ['apply --plan 8d1f03a units', 'carries out the plan that was reviewed, or nothing'],
+    ],
+  },
+  sync: {
+    details:
+      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset undoes that. An undone commit stays undone. Start it from a timer in the cluster.",
+    examples: [
+      ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
+      ['sync --reset --tag live git@git.example:shop.git', 'also undoes changes by hand'],
+    ],
+  },
+  rollout: {
+    examples: [
+      ['rollout', 'lists the projects, and how far each one is'],
+      ['rollout shop', 'shows the units that the last apply of a project changes'],
+      ['rollout undo shop', 'undoes that apply'],
+    ],
+  },
+  'rollout show': {
+    details: 'A rollout is stuck when something is left to do, and nothing is under way.',
+    examples: [['rollout show shop -o json', 'prints a rollout with its units as JSON']],
+  },
+  'rollout history': {
+    details: 'The cluster keeps the last 10 revisions, and the last completed one.',
+    examples: [['rollout history shop', 'shows who applied which commit']],
+  },
+  'rollout undo': {
+    details:
+      'This is a new revision with the unit files of an earlier one. It brings back no data. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
+    examples: [
+      ['rollout undo shop', 'goes back to the last completed revision before the present one'],
+      ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
+    ],
+  },
+  'rollout retry': {
+    details:
+      'Use it when the cause was not the file, such as a database that was down. It restarts the copies that have failed, also a job with Once=yes, and the others get their turns again. It waits as apply does.',
+    examples: [
+      ['rollout retry shop', 'tries the present revision of a project again'],
+      ['rollout retry web@', 'tries the rolling change of a template again'],
+    ],
+  },
+  limits: { examples: [['limits', 'lists the quotas of projects, and their use']] },
+  'limits list': { examples: [['limits list -o wide', 'also shows hosts and machines']] },
+  'limits set': {
+    details:
+      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it.',
+    examples: [
+      ['limits set shop --memory 8G --cpus 4 --units 20', 'confines a project'],
+      ['limits set shop --ports 8000-8099', 'gives it ports'],
+    ],
+  },
+  'limits remove': {
+    examples: [['limits remove shop', 'frees its prefix, ports and hosts']],
+  },
+} as const;
+
+/** The help of the verbs that only show something. */
+export const inspectionHelp = {
+  cat: {
+    details: 'Comments and blank lines are not kept in the cluster.',
+    examples: [['cat web@1', 'prints the unit file of an instance']],
+  },
+  status: {
+    details:
+      'For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Without a unit, it shows the cluster and what needs attention. The exit status for units is 0 if all are active, 3 if one is not, and 4 if one does not exist or its machine does not answer.',
+    examples: [
+      ['status', 'shows the state of the cluster'],
+      ['status web@1', 'shows an instance, wherever it is'],
+      ['status node-report --machine 10.0.0.2', 'shows a global unit on one machine'],
+    ],
+  },
+  explain: {
+    details:
+      'It shows why the scheduler chose a machine, or why each machine cannot take the unit. Machines with the same reason share a line, unless you say --full. It also works while the cluster has no leader.',
+    examples: [
+      ['explain web@1', 'says why an instance is on its machine, or on none'],
+      ["explain --full 'web@*'", 'explains all instances, with a line for each machine'],
+    ],
+  },
+  journal: {
+    details:
+      'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back.',
+    examples: [
+      ['journal -n 50 web@1', 'shows the last 50 lines'],
+      ['journal -f --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
+      ["journal -f 'web@*'", 'merges the lines of all instances; only musterctl does that'],
+    ],
+  },
+  events: {
+    details:
+      'Events are kept for an hour, unless etcd.compact says otherwise. Times come from the machine that caused the event, and are shown in your time zone; "-" means that none was recorded. Programs should use -o json, whose lines have an id for --after.',
+    examples: [
+      ['events -f', 'shows new events until Ctrl-C, also across a restart of musterd'],
+      ["events -n 20 'web@*'", 'shows the last 20 events of the instances of a template'],
+      ['events -f -o json --after 4711.2', 'continues after this event, with one object per line'],
+      [
+        'events --type unit-state --machine 1a2b3c4d',
+        'shows state changes of the units of one machine',
+      ],
+    ],
+  },
+  top: {
+    details:
+      'On a terminal it refreshes until Ctrl-C. 100% is one CPU, and "-" is not measured. I/O needs IOAccounting=yes in the unit.',
+    examples: [
+      ['top --sort memory', 'shows which unit has the most memory'],
+      ["top 'web@*'", 'shows the instances of web@'],
+    ],
+  },
+  web: {
+    details: 'It prints a link, and serves the page with your rights until Ctrl-C.',
+    examples: [
+      ['web', 'shows problems, units, machines and events'],
+      ['web --read-only --port 8400', 'has no buttons, and a fixed port for ssh -L'],
+    ],
+  },
+  'list-units': {
+    details:
+      'A unit is listed once for each machine that has it. A unit that should run and has no machine is pending; "explain" says why. JSON has pending units only with --all or --state pending. --state takes several states, such as failed,inactive. --watch keeps the table up to date on a terminal; otherwise it prints each row that changes, and "gone" for a removed one. With --group, the filters select lines, and each line counts all instances of its template.',
+    examples: [
+      ["list-units 'web@*'", 'lists the instances of a template'],
+      ['list-units --no-legend --fields=unit,active', 'prints two columns for a script'],
+      ['list-units -o json', 'prints all fields as JSON'],
+      ['list-units --state failed --machine 10.0.0.2', 'lists the failed units of one machine'],
+      ['list-units --group', 'shows how many instances of each template are active'],
+      ['list-units -aw', 'watches all units, including those that have no state yet'],
+    ],
+  },
+  'list-timers': {
+    details:
+      'LAST is the last trigger on any machine. RESULT is that of the latest run of the job, also of one that was started by hand.',
+    examples: [
+      ['list-timers', 'lists all timers of the cluster'],
+      ['list-timers -o wide nightly', 'also shows the times, and where the job ran'],
+    ],
+  },
+  'list-unit-files': {
+    examples: [
+      ['list-unit-files', 'lists all units of the cluster'],
+      ["list-unit-files -o name 'web@*'", 'prints names only'],
+      ['list-unit-files --state inactive', 'lists the units that run nowhere'],
+    ],
+  },
+  files: {
+    details:
+      'A tree is what one source of Files= contains. Keepers are the machines that hold every tree. A tree that no unit uses is kept while a revision names it, so that an undo can bring it back. --full shows whole digests, and all units.',
+    examples: [['files -o wide', 'also says how many machines have each tree']],
+  },
+} as const;

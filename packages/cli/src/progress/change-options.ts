@@ -1,0 +1,70 @@
+import type { Command } from 'commander';
+import { parseCount } from '../args/option-values.ts';
+import type { Context } from '../connection/context.ts';
+import { outputOption, reportPrinter } from '../output/print-data.ts';
+import { dataReporter, nameReporter } from './data-reporter.ts';
+import { fleetctlReporter } from './fleetctl-reporter.ts';
+import type { WaitOptions } from './follow.ts';
+import { textReporter } from './text-reporter.ts';
+import type { UnitReporter } from './unit-reporter.ts';
+
+export interface ReportOptions {
+  readonly output: 'text' | 'json' | 'yaml' | 'name';
+  /** The option --replace, which only verbs that accept unit files have. */
+  readonly replace?: boolean;
+}
+
+/** Adds the option -o to verbs that change units. */
+export function withReportOption(command: Command): Command {
+  return command.addOption(
+    outputOption(
+      ['text', 'json', 'yaml', 'name'],
+      'output format; json prints one object per line',
+    ),
+  );
+}
+
+export async function openReporter(
+  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+  { output, replace = false }: ReportOptions,
+): Promise<UnitReporter> {
+  const text =
+    programName === 'fleetctl'
+      ? fleetctlReporter(terminal, replace)
+      : textReporter(terminal, replace);
+  if (output === 'text') return text;
+  if (output === 'name') return nameReporter(terminal, text);
+  return dataReporter(await reportPrinter(terminal, output));
+}
+
+export interface BlockOptions extends ReportOptions, WaitOptions {
+  /** The time limit for waiting, in units of 2 seconds. 0 means no limit. */
+  readonly blockAttempts: number;
+}
+
+/** The length of one attempt of fleetctl's --block-attempts. */
+const attemptMs = 2000;
+
+/** Adds the options of all commands that wait. */
+export function withBlockOptions(command: Command): Command {
+  return withReportOption(command)
+    .option('--no-block', 'do not wait for the result')
+    .option(
+      '--block-attempts <n>',
+      'wait at most n times 2 seconds; 0 means no limit',
+      parseCount,
+      0,
+    );
+}
+
+/** Returns how long to wait in total; null means without limit. */
+export function waitLimitMs({
+  blockAttempts = 0,
+  timeout,
+}: WaitOptions & { readonly blockAttempts?: number }): number | null {
+  const limits = [
+    ...(blockAttempts > 0 ? [blockAttempts * attemptMs] : []),
+    ...(timeout === undefined ? [] : [timeout * 1000]),
+  ];
+  return limits.length === 0 ? null : Math.min(...limits);
+}
