@@ -46,7 +46,7 @@ async function main(): Promise<void> {
 function reportError(error: unknown, terminal: Terminal, programName: ProgramName): number {
   const prefix = programName === 'fleetctl' ? '' : 'error: ';
   if (error instanceof CommanderError) {
-    // commander has already printed it. Status 0 means that the user asked for help or the version.
+    // commander has already printed the error. Status 0 means that help or the version was shown.
     return error.exitCode === 0 ? exitStatus.ok : exitStatus.usage;
   }
   if (error instanceof UnitStatusError) {

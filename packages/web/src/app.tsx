@@ -56,7 +56,7 @@ export function App({ live }: { live: LiveCluster }) {
   );
 }
 
-/** Returns the headline for a number of causes, which is undefined if musterd is too old. */
+/** Returns the headline for the number of problems. The number is undefined for an old musterd. */
 function verdictOf(wrong: number | undefined): string {
   if (wrong === undefined) return 'This musterd is too old to say if all is well.';
   if (wrong === 0) return 'All is well.';

@@ -16,8 +16,8 @@ export class NothingToDoError extends Error {
 }
 
 /**
- * Ends the program with a status of its own, for example that of the unit that `status` has shown.
- * An empty message means that everything is printed already.
+ * Exits with a specific status, for example that of the unit that `status` has shown. An empty
+ * message means that everything has been printed already.
  */
 export class UnitStatusError extends Error {
   override readonly name = 'UnitStatusError';
@@ -30,7 +30,7 @@ export class UnitStatusError extends Error {
 }
 
 /**
- * Makes the error for a command that has failed and has already printed each reason.
+ * Creates the error for a failed command that has already printed the reasons.
  * @param summary - the last line that musterctl prints; fleetctl prints none
  */
 export function failureAfterReasons(

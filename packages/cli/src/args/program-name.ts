@@ -12,7 +12,7 @@ export function programNameOf(script: string | undefined): ProgramName {
   return /^fleetctl(?:\.[cm]?js)?$/.test(path.basename(script ?? '')) ? 'fleetctl' : 'musterctl';
 }
 
-/** As fleetctl, the program reports 1.0.0, because scripts check for a minimum version. */
+/** Returns the version output. fleetctl reports 1.0.0, as scripts check for a minimum version. */
 export function versionLine(programName: ProgramName): string {
   return programName === 'fleetctl' ? 'fleetctl version 1.0.0' : `musterctl version ${version}`;
 }

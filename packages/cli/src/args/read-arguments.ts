@@ -87,7 +87,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
   return [...verbs, ...others];
 }
 
-/** Tells whether --machine or --unit names the target of ssh. All words are then the command. */
+/** Checks if --machine or --unit names the ssh target, which makes all operands the command. */
 function namesTarget(words: readonly string[]): boolean {
   return words.some((word) => /^--(?:machine|unit)(?:=|$)/.test(word));
 }
@@ -171,8 +171,8 @@ function unknownVerb(command: Command, word: string): UsageError {
 }
 
 /**
- * Returns the subcommand `show` if a word is its operand: `rollout shop` is `rollout show shop`.
- * The subcommands beside it cannot be shortened, because `u` may be the name of a project.
+ * Returns the `show` subcommand if the word is its operand: `rollout shop` means `rollout show
+ * shop`. Its sibling subcommands cannot be abbreviated, because `u` may be a project name.
  */
 export function impliedVerb(command: Command, word: string): Command | null {
   const show = subcommand(command, 'show');
@@ -215,7 +215,7 @@ const laterVerbs: ReadonlySet<string> = new Set([
   'files',
 ]);
 
-/** The newest verbs, which lose an abbreviation to all others, so that `a` still means `apply`. */
+/** The newest verbs. They lose any ambiguous abbreviation, so that `a` still means `apply`. */
 const latestVerbs: ReadonlySet<string> = new Set([
   'servers',
   'backup',
@@ -232,7 +232,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Returns the verb that begins with a word, or the word itself if there is no such verb.
+ * Expands an abbreviated verb to its full name. Returns the word as is if no verb matches.
  * @throws {UsageError} if several verbs begin with it
  */
 export function findVerb(command: Command, word: string): string {

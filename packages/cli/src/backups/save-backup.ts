@@ -113,7 +113,7 @@ function removeAtEnd(path: string, terminal: Terminal): () => void {
     try {
       rmSync(path, { force: true });
     } catch {
-      // If removal fails, so has creating the file, and that error is the one to report.
+      // Ignore this error: it means that creating the file failed, which is reported instead.
     }
   };
   const onSignal = (): void => {

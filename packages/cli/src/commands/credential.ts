@@ -93,7 +93,7 @@ export function addCredential(program: Command, context: Context): void {
     });
 }
 
-/** Validates a name. The error does not echo `NAME=VALUE`, nor may it reach the audit log. */
+/** Validates a credential name. A mistyped `NAME=VALUE` is neither echoed nor sent to the API. */
 function checkedName(name: string): string {
   const problem = name.includes('=')
     ? 'give only the name: the value comes from a file or from standard input'

@@ -18,7 +18,7 @@ export function addWeb(program: Command, context: Context): void {
         .conflicts('port'),
     )
     .action(async (options: WebOptions) => {
-      // Loaded on demand, so that other verbs start no slower.
+      // The web server is loaded on demand, so that other verbs start no slower.
       const { runWeb } = await import('../web/run-web.ts');
       await runWeb(context, context.connect(), options);
     });

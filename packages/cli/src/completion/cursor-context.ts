@@ -150,7 +150,7 @@ function verbOf(command: Command, word: string): Command | null {
   try {
     return subcommand(command, findVerb(command, word));
   } catch {
-    // The abbreviation is ambiguous.
+    // The abbreviated verb is ambiguous, so there is nothing to complete.
     return null;
   }
 }

@@ -63,7 +63,7 @@ function filesLike(typed: string, kind: Candidates['files']): string[] {
       })
       .sort();
   } catch {
-    // The directory does not exist or is not readable.
+    // A missing or unreadable directory simply offers no completions.
     return [];
   }
 }

@@ -56,8 +56,8 @@ export type Source =
     ) => Promise<readonly Candidate[]>);
 
 /**
- * The sources for option values. The key is the long option, after the verb if verbs differ.
- * Options that are missing here take free text.
+ * Maps each option to its completions. The key is the long option, prefixed with the verb if verbs
+ * differ. Options that are missing here take free text.
  */
 const valueSources: Readonly<Record<string, Source>> = {
   '--machine': machines,
@@ -241,8 +241,8 @@ function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {
 }
 
 /**
- * Offers host names. Ids replace those that are not unique. Once the user has typed something,
- * addresses and ids are offered as well.
+ * Completes machines by host name, or by id if the name is not unique. Once the user has typed
+ * something, addresses and ids are offered as well.
  */
 async function machines(
   cluster: Cluster,

@@ -3,9 +3,9 @@ import { exitStatus, OperationError, UnitStatusError } from '../args/errors.ts';
 import type { Context } from './context.ts';
 
 /**
- * Fails if musterd answered from its cache because etcd is silent. A command calls this at its end,
- * after it has printed what musterd knows.
- * @throws {UnitStatusError} with the time of the last answer from etcd
+ * Fails if musterd responded from its cache because etcd is unreachable. A command calls this last,
+ * after it has printed the stale data.
+ * @throws {UnitStatusError} with the time of etcd's last response
  */
 export function assertCurrent({ programName, connect }: Context): void {
   const since = connect().takeSilence();
@@ -22,7 +22,7 @@ export function explainOldVersion(error: unknown): never {
   throw new OperationError('the musterd that answers here is too old for this: upgrade it first');
 }
 
-/** Tells whether musterd, etcd or the machine did not answer. A later request may succeed. */
+/** Checks for an error that means musterd, etcd or a machine is unreachable. A retry may work. */
 export function isUnavailable(error: unknown): error is ApiError | UnreachableError {
   if (error instanceof UnreachableError) return true;
   return error instanceof ApiError && (error.status === 502 || error.status === 503);

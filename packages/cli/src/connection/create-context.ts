@@ -102,9 +102,9 @@ function userName(environment: Context['environment']): string {
 }
 
 /**
- * Takes the first of: --endpoint, --cluster, MUSTER_ENDPOINT, this machine's socket if the user may
- * use it, the selected cluster, the user's own musterd.
- * @param options - with --cluster, `endpoint` is only what the command line says
+ * Chooses the API to connect to. The order of precedence is: --endpoint, --cluster,
+ * MUSTER_ENDPOINT, this machine's socket if accessible, the selected cluster, the user's musterd.
+ * @param options - with --cluster, `endpoint` must come from the command line only
  */
 export function chooseTarget(
   options: EndpointOptions,

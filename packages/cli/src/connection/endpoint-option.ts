@@ -16,7 +16,7 @@ export interface EndpointOptions {
   readonly caFile?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
-  /** Only fleetctl has this option and those with `etcd`. */
+  /** This option and the three `etcd…` options below exist only for fleetctl. */
   readonly driver?: string;
   readonly etcdCafile?: string;
   readonly etcdCertfile?: string;

@@ -79,7 +79,7 @@ export function matchesMachine(machine: PresentMachine, text: string): boolean {
 async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]> {
   const known = await client.machineNames();
   if (known !== null) return known.machines;
-  // Fallback for an older musterd, which has absent machines' names only in sticky units' homes.
+  // An older musterd knows the names of absent machines only from the homes of sticky units.
   const [{ machines, absent }, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const names = new Map<string, string[]>(absent.map(({ id }) => [id, []]));
   for (const { machine, hostname } of homes)

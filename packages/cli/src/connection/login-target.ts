@@ -55,6 +55,6 @@ function saveServers({ directory, servers }: Login, urls: readonly string[]): vo
   try {
     if (urls.join() !== servers.join()) writeUrls(path.join(directory, 'servers'), urls);
   } catch {
-    // The directory may be read-only, as a secret in a container is. The old list still works.
+    // Ignore write errors: the directory may be read-only, and the old server list still works.
   }
 }

@@ -11,7 +11,7 @@ const fromOthers = ['SIGTERM', 'SIGHUP'] as const;
  * @throws {OperationError} if ssh cannot be started
  */
 export function runSsh(args: readonly string[]): Promise<number> {
-  // Loaded on demand, because few commands need it.
+  // node:child_process is loaded on demand, because few commands need it.
   const { spawn } = process.getBuiltinModule('node:child_process');
   const child = spawn('ssh', args, { stdio: 'inherit' });
   // The terminal sends these signals to ssh as well. This program has to outlive ssh to return its

@@ -9,7 +9,7 @@ export interface SshOptions {
   /** The host through which all connections go. */
   readonly tunnel?: Destination;
   readonly sshUsername?: string;
-  /** In seconds. */
+  /** The connection timeout of ssh, in seconds. */
   readonly sshTimeout?: number;
   readonly knownHostsFile?: string;
   readonly strictHostKeyChecking?: boolean;

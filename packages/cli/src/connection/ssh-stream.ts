@@ -79,7 +79,7 @@ export class SshStream extends Duplex {
     return this;
   }
 
-  /** Ends the stream when ssh ends, not when its output does: only then is its status known. */
+  /** Ends the stream when ssh exits rather than at EOF, because only then is its status known. */
   #awaitEnd(child: SshProcess): void {
     let timer: NodeJS.Timeout | undefined;
     child.once('exit', () => {
@@ -124,8 +124,7 @@ export class SshStream extends Duplex {
 }
 
 /**
- * Ends ssh, if it was started. Without a pid the signal could go to the process group of this
- * program.
+ * Kills ssh if it was started. Without a pid, the signal could hit this program's process group.
  */
 export function endSsh(child: SshProcess): void {
   if (child.pid !== undefined) child.kill();

@@ -21,7 +21,7 @@ export function openTunnel(tunnel: Destination, options: SshOptions): Tunnel {
   const kill = (): void => {
     for (const child of running) endSsh(child);
   };
-  // Loaded on demand, because few commands need it.
+  // node:child_process is loaded on demand, because few commands need it.
   const { spawn } = process.getBuiltinModule('node:child_process');
   const dial = (endpoint: Endpoint): SshStream => {
     // While another connection is open, ssh fails instead of asking for a password again.

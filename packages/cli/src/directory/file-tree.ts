@@ -8,7 +8,7 @@ export interface TreeEntry {
 
 /** Describes what a symbolic link finally resolves to. */
 export interface LinkTarget {
-  /** `null-device` is /dev/null. */
+  /** The type of the final target. `null-device` means /dev/null. */
   readonly type: 'file' | 'directory' | 'other' | 'null-device' | 'missing';
   /** The base name of the first link's target. */
   readonly name: string;

@@ -19,12 +19,12 @@ export interface LayerFile {
   readonly path: string;
   /**
    * A `masked` file links to /dev/null, and an `instance` links to its own template. A `refused`
-   * file must not be read, for a reason that has been reported already.
+   * file must not be read, because of a problem that has already been reported.
    */
   readonly type: 'file' | 'masked' | 'instance' | 'refused';
 }
 
-/** The files of one directory. */
+/** The unit files of one directory. Several directories are stacked, and later ones override. */
 export interface Layer {
   readonly path: string;
   /** The unit files by unit name. Quadlet volumes and networks are keyed by file name. */

@@ -17,7 +17,7 @@ export interface DirectoryProblem extends Place {
    * - `outside`: a link leads out of the repository.
    */
   readonly kind: 'empty' | 'unreadable' | 'invalid' | 'unused' | 'outside';
-  /** One sentence without a full stop. */
+  /** The message, as one sentence without a full stop. */
   readonly message: string;
 }
 

@@ -32,7 +32,7 @@ import { isPartName, placeholdersFor } from './quadlet-files.ts';
 /** The desired state, as read from one or more directories of unit files. */
 export interface UnitDirectory {
   readonly project: string | null;
-  /** Sorted by name. Includes templates, and the instances that are asked for. */
+  /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
 }
 
@@ -126,7 +126,7 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
     }
     const files = [unit.path, ...unit.dropIns].map((path) => parsed.get(path) ?? null);
     if (!files.every((file) => file !== null)) return [];
-    // The instances of a template share one array.
+    // Reuse merged options, because the instances of a template share one array of drop-ins.
     const known = merged.get(unit.dropIns);
     const options = known?.path === unit.path ? known.options : mergeOptions(files);
     merged.set(unit.dropIns, { path: unit.path, options });

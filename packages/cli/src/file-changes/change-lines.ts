@@ -9,7 +9,7 @@ const lineWidth = 100;
 const signs = { changed: '~', new: '+', removed: '-' } as const;
 
 /**
- * Formats the file changes at one destination of a unit.
+ * Formats the changed files of one `Files=` destination.
  * @param isFull - whether to show everything without truncation
  */
 export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {

@@ -3,7 +3,9 @@ import type { Digest, Manifest, ManifestEntry, TreeSize } from '@muster/core/fil
 
 /** The old and new tree at one destination of a unit. A digest is null if there is no tree. */
 export interface TreePair {
-  /** A destination, or a relative host path. `:arch=…` follows if it is for one architecture. */
+  /**
+   * The destination or relative host path, with a suffix `:arch=…` if it is for one architecture.
+   */
   readonly place: string;
   readonly before: Digest | null;
   readonly after: Digest | null;

@@ -12,7 +12,7 @@ import { mostFiles } from './change-lines.ts';
 import { compareTrees, pairKey } from './compare-trees.ts';
 import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
 
-/** Where the trees of a plan are. Those that are not local are read from the cluster. */
+/** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
 export interface TreeAccess {
   readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;

@@ -113,8 +113,7 @@ export class SourceBinder {
   /**
    * Decides whether a service's relative paths are left unresolved, with a warning. Earlier
    * versions stored such paths, and systemd ignored them. That continues if the unit is stored that
-   * way or its files cannot be uploaded. A unit that already gets its files never loses them like
-   * this.
+   * way or its files cannot be uploaded, unless the unit already has a tree in the cluster.
    */
   async #isLeftToSystemd(
     unit: string,
@@ -150,7 +149,9 @@ export class SourceBinder {
     return true;
   }
 
-  /** Checks if this text is stored already. Upgrading musterctl must not restart or reject it. */
+  /**
+   * Checks if this exact text is stored, as upgrading musterctl must not restart or reject a unit.
+   */
   async #isUnchanged(unit: string, file: PlacedFile): Promise<boolean> {
     const { connect, isUnchanged } = this.#options;
     if (connect === null || isUnchanged !== undefined) return isUnchanged ?? false;

@@ -92,7 +92,7 @@ function inspect(path: string, full: string): { entry: Listed; children: readonl
 
 function describe(path: string, full: string, stats: Stats): Listed {
   if (stats.isFile()) {
-    // As in git, the owner's bit counts. On Windows, Node never reports it.
+    // As in git, the owner's executable bit counts. Windows has none, so check the content there.
     const isExecutable =
       process.platform === 'win32'
         ? startsLikeProgram(piecesOf(full, stats.size, Buffer.alloc(4)))

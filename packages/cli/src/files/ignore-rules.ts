@@ -3,7 +3,7 @@ import { decodeText } from '@muster/core';
 /** The rules of a `.musterignore`. */
 export interface Rules {
   isLeftOut(this: void, path: string, isFolder: boolean): boolean;
-  /** Tells whether a line `!name` allows a file that may be a secret. */
+  /** Checks whether a `!name` rule explicitly allows uploading a file that may be a secret. */
   isAllowed(path: string): boolean;
 }
 

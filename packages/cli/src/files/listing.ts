@@ -1,6 +1,6 @@
 /** An entry of a source, before its content is read. */
 export interface Listed {
-  /** Relative to the top of the source, whose own entry has the path ''. */
+  /** The path relative to the root of the source. The root itself has the path ''. */
   readonly path: string;
   readonly type: 'file' | 'folder' | 'link' | Unfit;
   /** The size in bytes, which is 0 for anything but a file. */
@@ -28,7 +28,7 @@ export type ReadPieces = (
 
 /** The entries of a source on a disk, in a commit or in an archive. */
 export interface Listing {
-  /** A `download` is a file or an archive from a URL. */
+  /** Where the source comes from. A `download` is a file or an archive from a URL. */
   readonly kind: 'disk' | 'commit' | 'archive' | 'download';
   /** The file name if the source is a single file, or null if it is a folder. */
   readonly fileName: string | null;

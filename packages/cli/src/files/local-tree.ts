@@ -6,7 +6,7 @@ export interface LocalTree {
   readonly manifest: Manifest;
   /** Reads a file again for the upload. It may have changed since the manifest was made. */
   readonly read: ReadContent;
-  /** The source as the unit file names it. A URL is without its query, which may hold a token. */
+  /** The source as the unit file names it. A URL lacks its query string, which may hold a token. */
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
   readonly path?: string;

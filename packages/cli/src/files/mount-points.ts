@@ -10,7 +10,9 @@ import { manifestOf } from './read-tree.ts';
 /** The trees of one unit by option index. For a tree that was not read, only the digest. */
 export type ReadTrees = ReadonlyMap<number, LocalTree | Digest>;
 
-/** Adds mount points to trees, which systemd or podman would otherwise create in the store. */
+/**
+ * Adds mount point entries to trees. Otherwise systemd or podman would create them in the store.
+ */
 export class MountPoints {
   /** Caches extended manifests, as many units may need the same mount points in a large tree. */
   readonly #manifests = new Map<string, Manifest>();

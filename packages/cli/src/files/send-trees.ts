@@ -25,7 +25,7 @@ export interface Sender {
   readonly missing?: MissingFiles | undefined;
 }
 
-/** An attempt fails only if it races with the removal of a tree, so a few are enough. */
+/** The number of upload attempts. A retry is needed only after a race with a tree's removal. */
 const maxAttempts = 3;
 
 /** Returns the trees that the cluster needs uploaded, or whose URL it has not cached. */
@@ -83,7 +83,7 @@ export function sendThenStore<T>(
   });
 }
 
-/** Also checks that each recorded tree is readable, as a lost store is noticed only later. */
+/** Picks the trees to upload, including recorded ones that turn out to be unreadable. */
 async function treesToSend(sender: Sender, trees: LocalTrees): Promise<LocalTree[]> {
   const unsent = new Set(await unsentTrees(sender.client, trees));
   for (const tree of trees.values()) {

@@ -26,7 +26,7 @@ export interface SourceOptions {
   readonly terminal: Terminal;
   /** Null in offline mode, where no cluster is contacted and nothing is downloaded. */
   readonly connect: (() => ApiClient) | null;
-  /** The sources belong to a project, so they have to lie inside its git repository. */
+  /** If true, the sources belong to a project and must be inside its git repository. */
   readonly isProject: boolean;
   /** Where to look for sources. The default is the local disk. */
   readonly origin?: Origin;
@@ -103,7 +103,7 @@ export class SourceReader {
     return readTree(listing, { label, progress: this.#progress, warn: () => {} });
   }
 
-  /** Fetches a tree from the cluster, or null. It also finds unrecorded trees of kept units. */
+  /** Fetches a tree from the cluster, even an unrecorded one of a kept unit. Null if not found. */
   async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
     const { connect, signal } = this.#options;
     if (connect === null) return null;
@@ -124,8 +124,8 @@ export class SourceReader {
   }
 
   /**
-   * Earlier versions also sent the files of macOS's Finder. If nothing else differs, a unit keeps its
-   * stored tree, so that an upgrade of musterctl restarts no service and repeats no job.
+   * Keeps a unit's stored tree if the new one differs only in macOS Finder metadata, which earlier
+   * versions uploaded. That way, upgrading musterctl restarts no service and repeats no job.
    */
   async unlessOnlyFinderDiffers(tree: LocalTree, unit: string, place: string): Promise<LocalTree> {
     const isUsed = ({ usedBy }: TreesBody['trees'][number]): boolean =>

@@ -48,7 +48,7 @@ export function groupList(
   };
 }
 
-/** Returns the groups that the arguments select, by their own names or those of their units. */
+/** Returns the template groups that the arguments select, by template name or instance name. */
 function chosenGroups(args: readonly string[], units: readonly string[]): ReadonlySet<string> {
   const names = new Set(units.flatMap((unit) => [unit, groupNameOf(unit)]));
   if (args.length === 0) return names;

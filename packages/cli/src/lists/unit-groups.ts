@@ -12,18 +12,18 @@ import { isWell } from './unit-rows.ts';
  */
 export interface UnitGroup {
   readonly group: string;
-  /** Units whose desired state is loaded or launched. */
+  /** The number of units whose desired state is loaded or launched. */
   readonly wanted: number;
-  /** Units that are active on all their machines, and pass their check if they have one. */
+  /** The number of units that are active on all their machines and pass any health check. */
   readonly active: number;
-  /** Units that have failed or are unhealthy on at least one machine. */
+  /** The number of units that have failed or are unhealthy on at least one machine. */
   readonly failed: number;
   /** How many of the `failed` units are unhealthy. Absent if there are none. */
   readonly unhealthy?: number;
-  /** Units that are on no present machine. */
+  /** The number of units that are not on any present machine. */
   readonly pending: number;
   readonly other: number;
-  /** Units whose desired state is inactive. */
+  /** The number of units whose desired state is inactive. */
   readonly inactive: number;
   /** The ids of the machines with active units. */
   readonly machines: readonly string[];

@@ -15,13 +15,13 @@ export interface UnitListOptions extends ListOptions, FilterOptions {
   readonly watch?: boolean;
 }
 
-/** The data that a list needs besides the states. */
+/** The machines and units that a unit list needs in addition to the unit states. */
 interface OtherBodies extends ListMachines {
   /** Null if the list does not need the units. */
   readonly units: readonly UnitBody[] | null;
 }
 
-/** Fetches the machines and units that a list needs besides the states. */
+/** Fetches the machines and units that a unit list needs in addition to the unit states. */
 export async function fetchOtherBodies(
   client: ApiClient,
   options: FilterOptions,

@@ -24,7 +24,7 @@ export interface WatchPlan<T> {
   readonly read: (newerThan: number, signal: AbortSignal) => Promise<ListSnapshot<T>>;
   /** Identifies an item while its other fields change. */
   readonly keyOf: (item: T) => string;
-  /** Returns the item that is shown once for an item that has disappeared. */
+  /** Returns the placeholder row that --watch prints once when an item has disappeared. */
   readonly goneOf: (item: T) => T;
 }
 
@@ -57,7 +57,7 @@ async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal)
       const snapshot = await plan.read(revision ?? 0, signal);
       const isStale = snapshot.silentSince !== null;
       if (silentService !== null && !isStale) view.showMessage(`${silentService} answers again`);
-      // On a terminal, drawing the same list again would erase the message.
+      // Skip redrawing an unchanged stale list, because that would erase the outage message.
       if (!isStale || silentService !== 'etcd' || snapshot.revision !== revision) {
         view.show(snapshot);
         if (isStale) view.showMessage('etcd does not answer: this is what was known last');
@@ -129,7 +129,7 @@ function changesView<T>(
       const after = new Map<string, { item: T; text: string }>();
       for (const [i, item] of all.entries()) {
         const row = rows[i] ?? '';
-        // The columns of a table may have become wider.
+        // Normalize spacing before comparing rows, because the columns may have become wider.
         const text = options.output === 'json' ? row : row.replace(/\s+/g, ' ');
         const isGoneJson = i >= items.length && options.output === 'json';
         if (isGoneJson || before?.get(keyOf(item))?.text !== text) terminal.print(row);

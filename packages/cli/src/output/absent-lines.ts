@@ -46,7 +46,7 @@ function lossText({
   return hasShutDown === true ? 'shut down' : `accepted as lost by ${origin.by}`;
 }
 
-/** Lists the units of a machine that an operator is about to give up. */
+/** Lists the units of an absent machine that the operator is about to declare lost. */
 export function lossLines(
   id: string,
   units: readonly Pick<UnitBody, 'name' | 'isGlobal' | 'home'>[],

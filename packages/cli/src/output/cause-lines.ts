@@ -13,7 +13,7 @@ const explainedAbove = new Set([
   'rollout-stuck',
 ]);
 
-/** The last part of `musterctl status`: the same causes as on the page of `musterctl web`. */
+/** Formats the problems at the end of `musterctl status`, which the web page also shows. */
 export function causeLines({ causes, total }: CausesBody): string[] {
   if (total === 0) return [];
   const lines = causes.flatMap(linesOf);

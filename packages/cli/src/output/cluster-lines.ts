@@ -67,7 +67,7 @@ function policyLines({ placement, rebalance, origin }: ClusterBody['policy']): s
   ];
 }
 
-/** Returns null if no unit fails. */
+/** Summarizes the failed, flapping and unhealthy units. Returns null if there are none. */
 function failingWords({ failed, flapping, unhealthy = 0 }: ClusterBody['counts']): string | null {
   const words = [
     ...(failed > 0 ? [`${failed} failed`] : []),

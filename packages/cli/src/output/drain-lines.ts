@@ -3,7 +3,7 @@ import { withMachineLabels } from './machine-label.ts';
 import { printable } from './plain-text.ts';
 import { formatTable } from './table.ts';
 
-/** Shows what would become of the units of a machine that is drained. */
+/** Formats a table of what a drain would do with each unit of the machine. */
 export function drainPlanLines(
   { units }: Pick<DrainBody, 'units'>,
   nameOf: (id: string) => string,

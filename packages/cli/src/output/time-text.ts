@@ -1,4 +1,6 @@
-/** Says how long ago a time is, in its largest unit: `9m`. Both are in ms since the epoch. */
+/**
+ * Formats the age of a timestamp in its largest unit, such as `9m`. Times are ms since the epoch.
+ */
 export function ageText(at: number | null, now: number): string {
   if (at === null) return '-';
   const seconds = Math.max(0, Math.floor((now - at) / 1000));

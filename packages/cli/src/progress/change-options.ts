@@ -38,7 +38,7 @@ export async function openReporter(
 }
 
 export interface BlockOptions extends ReportOptions, WaitOptions {
-  /** The time limit for waiting, in units of 2 seconds. 0 means no limit. */
+  /** The timeout for waiting, in attempts of 2 seconds each, as in fleetctl. 0 means no timeout. */
   readonly blockAttempts: number;
 }
 

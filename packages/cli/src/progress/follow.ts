@@ -17,7 +17,7 @@ interface Answer {
   readonly silentSince?: number;
 }
 
-/** The input that all functions have in common which wait for an operation. */
+/** The common input of all functions that wait for an operation. */
 export interface WaitContext {
   /** The etcd revision at which the operation began. Older responses are ignored. */
   readonly revision: number;
@@ -44,7 +44,7 @@ export interface Operation<A extends Answer> extends Omit<WaitContext, 'terminal
 interface Outage {
   readonly of: 'musterd' | 'etcd';
   readonly message: string;
-  /** False if the previous request already ran into this outage. */
+  /** Whether the outage has just begun, that is, the previous request still succeeded. */
   readonly isNew: boolean;
 }
 

@@ -12,7 +12,7 @@ interface Step {
   readonly failure: string | null;
 }
 
-/** Tracks the restarts for a new credential. A copy is done once up for `MinReadySec=`. */
+/** Tracks the restarts after a credential change. A copy is done once up for `MinReadySec=`. */
 export class RestartProgress {
   readonly #upSince = new Map<string, number>();
   readonly #done = new Set<string>();

@@ -19,9 +19,9 @@ const patienceMs = 5000;
 const maxWidth = 500;
 
 /**
- * Returns the last lines that a run has logged, such as `web[812]: no such column`. They only add to
- * a failure that is reported anyway, so there are none if the machine does not answer in a moment,
- * or the user may not read journals.
+ * Fetches the last log lines of a unit invocation, such as `web[812]: no such column`. They only
+ * add detail to a failure report, so the result is empty if the machine does not respond quickly,
+ * or if the user may not read journals.
  */
 export async function fetchRunLines(
   client: Pick<ApiClient, 'journal'>,

@@ -4,23 +4,23 @@ export type ChangeVerb = 'load' | 'start' | 'stop' | 'unload' | 'restart' | 'des
 
 /** Reports the progress of each unit that a verb changes. */
 export interface UnitReporter {
-  /** The cluster has stored the unit file. `isOnly` means that nothing else was requested. */
+  /** Reports that the unit file was stored. `isOnly` means that nothing else was requested. */
   stored(unit: UnitResultBody, options: { readonly isOnly: boolean }): void;
-  /** The change is requested, and the program does not wait for it. */
+  /** Reports a change that was requested, but that the program does not wait for. */
   triggered(unit: { readonly name: string; readonly isGlobal: boolean }, verb: ChangeVerb): void;
   done(line: Extract<WaitLine, { type: 'done' }>, until: WaitTarget): void;
   failed(line: Extract<WaitLine, { type: 'failed' }>, until: WaitTarget): void;
-  /** The timeout has expired, and these units have not reached the state. */
+  /** Reports the units that have not reached the requested state before the timeout. */
   timedOut(
     pending: readonly { readonly unit: string; readonly why: string }[],
     until: WaitTarget,
   ): void;
-  /** The cluster has no unit of this name. */
+  /** Reports that the cluster has no unit of this name. */
   missing(name: string): void;
-  /** The unit is inactive, so the verb cannot be applied to it. */
+  /** Reports that the verb cannot be applied, because the unit is inactive. */
   inactive(name: string, verb: ChangeVerb): void;
-  /** The request for this unit is not possible; the message explains why. */
+  /** Reports that the request for this unit was rejected, and why. */
   refused(name: string, message: string): void;
-  /** All units have succeeded. */
+  /** Reports that all units have succeeded. */
   finished(units: readonly string[], verb: ChangeVerb): void;
 }

@@ -8,7 +8,7 @@ import type { WaitContext } from './follow.ts';
 /** Poll faster for this long, because most drains finish quickly and a pause would be noticed. */
 const shortDrainMs = 10_000;
 const shortPauseMs = 50;
-/** With this many units left, poll slowly: each poll makes musterd plan a place for all of them. */
+/** With this many units left, poll slowly, as musterd plans their placement for each poll. */
 const manyUnits = 50;
 const longPauseMs = 1500;
 
@@ -21,7 +21,7 @@ interface Waiting extends WaitContext {
 
 /**
  * Waits until a machine is drained, and shows where its units go.
- * @throws {OperationError} if somebody ends the drain, or it takes longer than the limit
+ * @throws {OperationError} if somebody cancels the drain, or on a timeout
  * @throws {InterruptedError}
  */
 export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {

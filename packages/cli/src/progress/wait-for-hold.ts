@@ -9,7 +9,8 @@ export function isOnHold({ restore }: RestoreBody): boolean {
 
 /**
  * Waits until the hold after a restore is over.
- * @throws {OperationError} if it takes longer than the limit @throws {InterruptedError}
+ * @throws {OperationError} on a timeout
+ * @throws {InterruptedError}
  */
 export function waitForEndOfHold(client: ApiClient, waiting: WaitContext): Promise<RestoreBody> {
   return followToEnd({

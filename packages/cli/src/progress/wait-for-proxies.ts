@@ -8,12 +8,12 @@ import type { Waiting } from './wait-for-restarts.ts';
 type Loading = NonNullable<RestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
 
-/** The default wait. A proxy batches changes for 5 s, and may defer a reload for up to 60 s. */
+/** How long to wait for proxies, which batch changes for 5 s and may defer a reload for 60 s. */
 export const proxyTimeoutSeconds = 75;
 
 /**
- * Waits until the present proxies have loaded a credential, or says why none does.
- * @throws {OperationError} if one refuses it, or it takes longer than the limit
+ * Waits until the running proxies have loaded a credential, or explains why none uses it.
+ * @throws {OperationError} if a proxy rejects the credential, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForProxies(name: string, waiting: Waiting): Promise<void> {

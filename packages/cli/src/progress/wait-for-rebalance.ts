@@ -14,7 +14,7 @@ interface Waiting extends WaitContext {
 
 /**
  * Waits until a rebalance is over, and prints a line for each move when it begins.
- * @throws {OperationError} if the rebalance fails, is stopped, or takes longer than the limit
+ * @throws {OperationError} if the rebalance fails, is stopped, or times out
  * @throws {InterruptedError}
  */
 export async function waitForRebalance(client: ApiClient, waiting: Waiting): Promise<void> {

@@ -11,8 +11,8 @@ export interface Waiting extends WaitContext {
 }
 
 /**
- * Follows the restarts for a new credential, which the leader makes.
- * @throws {OperationError} if a unit fails, or it takes longer than the limit
+ * Waits while the leader restarts the units that use a changed credential.
+ * @throws {OperationError} if a unit fails, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForRestarts(waiting: Waiting): Promise<void> {

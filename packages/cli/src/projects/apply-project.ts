@@ -35,7 +35,7 @@ type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' |
   readonly options: Pick<ApplyOptions, 'output' | 'timeout'>;
 };
 
-/** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
+/** Runs an apply, undo or destroy: shows the plan, confirms, stores the revision, and waits. */
 export async function applyProject(
   context: Context,
   change: ProjectChange,
@@ -190,7 +190,7 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
   if (result === 'superseded') {
     return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
   }
-  // Suggest --prune, because new units survive an undo and could block the restored ones.
+  // Suggest --prune, because newly added units survive an undo and could block the restored ones.
   const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
   return stuckText(rollout, programName, needsPrune);
 }

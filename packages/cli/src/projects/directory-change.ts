@@ -88,7 +88,7 @@ function directoryLocator(units: readonly DirectoryUnit[]): Locator {
     },
     ofMessage: (name, message) => {
       const { options = [], path = null } = find(name) ?? {};
-      // Pass indexes as line numbers, because real line numbers repeat across the merged files.
+      // Pass option indexes as line numbers, because real line numbers repeat across merged files.
       const index = lineOf(
         message,
         options.map((option, line) => ({ ...option, line })),

@@ -116,7 +116,7 @@ export function stuckText(rollout: RolloutBody, programName: string, needsPrune:
     completed.length === 0
       ? 'Correct it, and apply again'
       : `Correct it, or: ${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
-  // No retry is needed for a failed instance that kept the new file: a good restart clears it.
+  // Suggest `rollout retry`, except for a failed instance on the new file: a restart clears that.
   const needsRetry =
     failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');
   const retry = needsRetry

@@ -9,8 +9,8 @@ const valueWidth = 70;
 const mostValues = 5;
 
 /**
- * Shows how an option changes: `[Service] MemoryMax=1G -> 2G`, or with long or several values a
- * line for each that goes (`-`) or comes (`+`).
+ * Formats an option change as `[Service] MemoryMax=1G -> 2G`. Long or multiple values get one line
+ * for each removed (`-`) or added (`+`) value.
  */
 export function optionLines(
   option: LocatedOption,

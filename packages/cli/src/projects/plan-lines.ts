@@ -24,7 +24,7 @@ export interface PlanStyle {
 interface Style extends PlanStyle {
   /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
-  /** Tree changes not yet printed, by `pairKey`. Later units with the same one say "as above". */
+  /** The tree changes not yet printed, by `pairKey`. Repeated ones are shown as "as above". */
   readonly unshownTrees: Map<string, TreeChange>;
 }
 
@@ -193,7 +193,7 @@ function phrasesOf(change: LocatedChange): string[] {
     change.isRestarted ? paceText(change) : null,
     change.isFirst ? 'early, as a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
-  // An update without any difference occurs after an undo, for units not yet rolled out.
+  // An update can be empty after an undo, if the unit never received the undone revision.
   const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }

@@ -22,7 +22,7 @@ export class RolloutProgress {
   readonly #printed = new Map<string, UnitProgress['state']>();
   readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
   readonly #runs: FailedRuns;
-  /** Units whose failure was seen once before the leader had stored it. */
+  /** The units with a failure that was seen in one poll, but that the leader has not stored yet. */
   readonly #suspects = new Set<string>();
   /** The last rollback message that was printed for each unit. */
   readonly #rollbacks = new Map<string, string>();
@@ -51,7 +51,8 @@ export class RolloutProgress {
     );
     for (const unit of shown) {
       if (this.#isFirstSight(unit)) continue;
-      // Hold back `blocked` and `skipped` while rolling, as such a unit may still get a machine.
+      // Do not print `blocked` or `skipped` during the rollout, as the unit may still get a
+      // machine.
       if (unit.state === 'done' || unit.state === 'failed' || state !== 'rolling')
         this.#print(unit);
       this.#printRollback(unit);
@@ -117,7 +118,7 @@ export class RolloutProgress {
   /** Returns the verb for a finished unit, or null to print its desired state instead. */
   #doneWord(unit: string): string | null {
     const change = this.#changes.get(unit);
-    // The unit is not in this plan: an unfinished earlier revision wrote it. A job is not rerun.
+    // A unit missing from the plan was written by an unfinished earlier revision, and is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
     if (change?.action !== 'update' || change.from !== change.to) return null;
     return kindOf(change) === 'restarted' ? 'restarted' : 'updated';

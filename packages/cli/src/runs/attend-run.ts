@@ -51,7 +51,7 @@ class Attendant {
     process.stdout.prependListener('error', this.#onOutputError);
     try {
       let result = await this.#begin(channel);
-      // Reconnect also for a stop, because Ctrl-C kills the ssh process of a tunnel too.
+      // Also reconnect to deliver a stop request, because Ctrl-C kills the tunnel's ssh too.
       while (result.type === 'lost' && (this.#outlives || this.#wantsStop)) {
         this.#say(`warning: ${this.#lostContact(result.reason)}; trying to attach again`);
         result = await this.#attachAgain();
@@ -150,7 +150,9 @@ class Attendant {
   }
 }
 
-/** Checks if attaching can be retried. `attached` lasts until the old connection is seen to end. */
+/**
+ * Checks if attaching can be retried. The error `attached` ends once the old connection is gone.
+ */
 function mayPass(error: unknown): boolean {
   if (!(error instanceof ApiError)) return error instanceof UnreachableError;
   return error.status >= 500 || error.code === 'attached' || error.code === 'going-down';

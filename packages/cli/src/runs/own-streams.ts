@@ -4,7 +4,7 @@ import { isatty } from 'node:tty';
 import type { RemoteRun } from '@muster/client';
 import type { RunRequest, WindowSize } from '@muster/core';
 
-/** Delays EOF. Ctrl-C also kills the program that feeds the input, and SIGINT must come first. */
+/** How long EOF is delayed. Ctrl-C also closes piped input, and SIGINT must arrive first. */
 const signalMs = 50;
 
 /** Returns the size and type of the local terminal, or null unless stdin and stdout are TTYs. */

@@ -28,7 +28,7 @@ const otherEffects: Readonly<Record<string, string>> = {
   stops: 'be stopped: that was asked for during the hold',
 };
 
-/** Checks whether a copy remains kept after the hold, until it is released with --replace. */
+/** Checks whether a copy keeps its pre-restore file after the hold, until --replace releases it. */
 export function staysKept({ outcome }: Copy): boolean {
   return outcome.startsWith('kept-');
 }
@@ -105,7 +105,7 @@ export function holdNotes(body: RestoreBody): string[] {
   ];
 }
 
-/** Risks that are always printed, because no record shows whether they apply. */
+/** Warnings that `accept` always prints, because the records do not show whether they apply. */
 export const holdWarnings = [
   'Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME',
   'A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.',

@@ -83,7 +83,7 @@ async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
     await release(client, released);
   }
   if (released.length > 0) body = await waitForRelease(run, body, released);
-  // Right after the hold, filter out copies that only appear kept because of a stale report.
+  // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
   const kept = isOnHold(first) ? body.copies.filter(staysKept) : body.copies;
   if (kept.length === 0)
     say(

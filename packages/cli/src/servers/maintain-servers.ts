@@ -9,7 +9,7 @@ type Next = EtcdMaintenanceBody['next'];
 
 const doing = { restart: 'Restarting', defragment: 'Defragmenting' } as const;
 
-/** The tolerated outage. A lone server may try new settings for a minute, then its old ones. */
+/** How long an outage may last. A single server may try new settings for a minute, then revert. */
 const patienceMs = 180_000;
 
 /**
@@ -41,7 +41,7 @@ export async function maintainServers(
     terminal,
     timeout,
     patienceMs,
-    // Use a dummy revision, because these responses have none: a full etcd accepts no writes.
+    // Use a dummy revision: these responses have none, as they must also work when etcd is full.
     revision: 0,
     ask: async () => {
       const answer = await client.etcdMaintenance();

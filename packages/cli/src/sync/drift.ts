@@ -5,9 +5,10 @@ import { printable } from '../output/plain-text.ts';
 /** How the cluster differs from a commit that an earlier sync has applied. */
 export interface Drift {
   /**
-   * - `undo`: a revision was undone. No sync changes that, or a timer would bring a bad commit back.
-   * - `by-hand`: another revision was applied, or units were changed.
-   * - `left`: the only difference is units that the commit does not have, and that were not pruned.
+   * Why the cluster differs:
+   * - `undo`: a revision was undone. Syncs respect that, or they would reapply a bad commit.
+   * - `by-hand`: another revision was applied, or units were changed manually.
+   * - `left`: the only difference is units that the commit lacks and that were not pruned.
    */
   readonly cause: 'undo' | 'by-hand' | 'left';
   readonly units: readonly { readonly unit: string; readonly difference: string }[];

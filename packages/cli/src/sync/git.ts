@@ -21,7 +21,7 @@ interface RunOptions {
 }
 
 /**
- * Runs the machine's git, with its settings, on a bare repository of this run. Nothing is ever
+ * Runs the installed git, with the user's settings, on a temporary bare repository. Nothing is
  * checked out, so that no hook, filter or submodule of the remote repository can run.
  */
 export class Git {
@@ -130,8 +130,8 @@ export class Git {
 }
 
 /**
- * Returns the first line that git or the server has marked as an error, or else the last one that
- * says something. After a failure of ssh git adds general advice, which is left out.
+ * Extracts the failure reason from git's stderr: the first line marked as an error, or else the
+ * last meaningful line. The general advice that git adds after an ssh failure is dropped.
  */
 function reasonIn(errors: string): string {
   const [specific = ''] = errors.split('fatal: Could not read from remote repository');

@@ -4,14 +4,16 @@ import { CommitTree } from './commit-tree.ts';
 import { withoutPasswords } from './git.ts';
 import type { Git } from './git.ts';
 
-/** The source that a sync follows. Without a branch, a tag and a commit, it is the default branch. */
+/**
+ * The git repository and ref to sync. Without a branch, tag or commit, the default branch is used.
+ */
 export interface Source {
   readonly url: string;
   readonly branch?: string;
   readonly tag?: string;
   /** The full id, in lower case. */
   readonly commit?: string;
-  /** Only a commit that `git verify-commit` accepts is read. */
+  /** If true, the commit is rejected unless `git verify-commit` accepts its signature. */
   readonly signed?: boolean;
 }
 

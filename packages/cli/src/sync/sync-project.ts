@@ -42,7 +42,9 @@ interface Sync extends Context {
   readonly client: ApiClient;
   readonly options: SyncOptions;
   readonly signal: AbortSignal;
-  /** The projects as read before the fetch, so that the slower of two racing syncs is rejected. */
+  /**
+   * The projects as read before the fetch. They let musterd reject the slower of two racing syncs.
+   */
   readonly projects: ProjectsBody['projects'];
 }
 
@@ -110,7 +112,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
     const directory = await readDirectories(paths, tree);
-    // Units synced earlier without their files keep that text, so that an undo of them persists.
+    // Detect a commit that an older version synced without files, so that its undo is not reverted.
     const isUnchanged = isKnown({
       project: options.project ?? directory.project ?? '',
       hash: hashOf(requestedUnits(directory.units)),
@@ -161,7 +163,7 @@ async function readDrift(
   return driftOf(plan, isUndo);
 }
 
-/** --reset applies only with drift, or each sync would supersede an unfinished rollout. */
+/** --reset applies only if there is drift. Otherwise each sync would restart a running rollout. */
 function shouldReset(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
   return reset && (drift?.cause === 'by-hand' || (drift?.cause === 'left' && prune));
 }

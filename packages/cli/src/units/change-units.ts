@@ -99,8 +99,8 @@ export function reportConflicts(
 }
 
 /**
- * Separates the units to wait for from those that are only reported as triggered. The latter
- * include the units that this program runs in.
+ * Separates the units to wait for from those that are only reported as triggered. A unit that this
+ * process runs in is never waited for.
  * @param mayWait - whether the program may wait for a changed unit
  */
 export function sortUnits<

@@ -8,7 +8,7 @@ import { selectUnits } from './select-units.ts';
 const unitOperands = new Set(['unit', 'target', 'template']);
 
 /**
- * Rewrites ambiguous operands. `build.image` names a Quadlet file, but is also short for
+ * Resolves ambiguous operands. `build.image` names a Quadlet file, but is also short for
  * `build.image.service`. If that service or its file exists, it wins, as in the first release.
  */
 export async function preferDottedServices({ connect }: Context, command: Command): Promise<void> {

@@ -76,7 +76,7 @@ export function stopConsequence({ name, unit, next, project }: FailedChangeBody)
   return `${unit} has failed with the change of ${name}. Stopping it lets the change go on, and ${next} is next. ${back}`;
 }
 
-/** Returns the `rolling` field of a wait request. It is omitted unless musterd supports it. */
+/** Returns the `rolling` field for a wait request, or nothing if musterd may not support it. */
 export function rollingWait(results: readonly UnitResultBody[]): { readonly rolling?: boolean } {
   if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
   return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};

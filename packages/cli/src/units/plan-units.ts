@@ -11,8 +11,8 @@ type Planned = UnitsPlannedBody['units'][number];
 type Other = UnitsPlannedBody['others'][number];
 
 /**
- * The object that `-o json` prints for each unit, on one line. Only units that the command line
- * does not name have `leaves`.
+ * The object that `-o json` prints for each unit, on one line. `leaves` is set only for units that
+ * would have to make room, not for those on the command line.
  */
 interface PlanReport {
   readonly unit: string;

@@ -32,7 +32,7 @@ export interface LaunchOptions extends BlockOptions {
 export interface Submission {
   readonly args: readonly string[];
   readonly replace?: boolean;
-  /** Running instances get the new content one after the other. */
+  /** Whether running instances are restarted with the new file one at a time (a rolling update). */
   readonly rolling?: boolean;
   /** If null, new units become inactive, and existing ones keep their state. */
   readonly desiredState: 'loaded' | 'launched' | null;
@@ -142,8 +142,8 @@ export async function sendUnits<
 }
 
 /**
- * Finds the units of the arguments. Unlike `apply`, these verbs remove nothing, so a file without
- * effect is only worth a warning, and links may lead anywhere.
+ * Finds the unit files that the arguments name. Unlike `apply`, these verbs remove nothing, so an
+ * ignored file causes only a warning, and links may point anywhere.
  */
 function readSources(
   { terminal, programName }: Context,

@@ -20,7 +20,7 @@ export interface Finding {
   readonly severity: 'error' | 'warning';
   /** The rule of a confined project that is broken. Other findings have no code. */
   readonly code?: string;
-  /** One sentence without a full stop. */
+  /** The message, as one sentence without a full stop. */
   readonly message: string;
 }
 

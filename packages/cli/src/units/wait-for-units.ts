@@ -12,7 +12,9 @@ export interface WaitPlan {
   readonly until: WaitTarget;
   /** Machine ids; null or absent for all machines that have the units. */
   readonly machines?: readonly string[] | null;
-  /** Units that already were as requested. If such a unit has run to its end, a note says so. */
+  /**
+   * The units that already had the requested state. Those that have finished running get a note.
+   */
   readonly unchanged?: ReadonlySet<string>;
   /** Whether the units are part of a rolling change. It is passed on in the `WaitRequest`. */
   readonly rolling?: boolean;

@@ -17,7 +17,7 @@ const patienceMs = 15 * 60_000;
 
 /**
  * Waits until machines have been rebooted and checked, and prints their steps.
- * @throws {OperationError} if one has a problem, is called off, or the limit is over
+ * @throws {OperationError} if a reboot fails or is canceled, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForReboots(

@@ -8,9 +8,9 @@ import { refusal } from './guards.ts';
 
 interface AllowedRead {
   readonly path: RegExp;
-  /** The response may be slow or endless. */
+  /** Whether the response is a stream, which may be slow or endless. */
   readonly isStream?: true;
-  /** The response can contain secrets, so it is denied to the `reader` role. */
+  /** Whether the response can contain secrets. If so, the `reader` role may not request it. */
   readonly isSensitive?: true;
 }
 

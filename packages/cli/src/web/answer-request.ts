@@ -89,7 +89,7 @@ function exchange(links: Links, body: unknown): { token: string } {
 
 async function write(client: ApiClient, body: unknown): Promise<object> {
   const request = allowedWrite(body);
-  // Require an existing unit: musterd would create an instance, whose name can reach a command.
+  // The unit must exist, or musterd would create an instance, whose name can end up in a command.
   if ((await client.unit(request.name))?.name !== request.name) {
     throw refusal(403, 'this unit does not exist, and the page cannot create units');
   }

@@ -17,7 +17,7 @@ export interface WebOptions {
   readonly listen?: string;
 }
 
-/** Serves the page until Ctrl-C. Nothing listens before the cluster has answered once. */
+/** Serves the web page until Ctrl-C. It starts listening only after the API has responded once. */
 export async function runWeb(
   { terminal, environment }: Context,
   client: ApiClient,

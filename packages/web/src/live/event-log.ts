@@ -20,7 +20,7 @@ export class EventLog {
   isReading = false;
   /** The error from loading earlier events, if any. */
   problem: string | null = null;
-  /** All events after this revision are loaded. It is 0 once etcd has no earlier ones. */
+  /** All events after this revision are loaded. The value is 0 if etcd has no earlier events. */
   #floor: number;
   #position: string;
   readonly #openedAt: number;
@@ -38,7 +38,7 @@ export class EventLog {
     return this.#floor > 0;
   }
 
-  /** Events before this time, in ms since the epoch, have not been read. */
+  /** The time from which events are loaded, in ms since the epoch, or 0 if all are loaded. */
   get readSince(): number {
     return this.hasEarlier ? (this.entries[0]?.at ?? Date.now()) : 0;
   }

@@ -104,7 +104,7 @@ export class LiveCluster {
     this.isOld = false;
     clearTimeout(this.#ageing);
     this.#ageing = setTimeout(() => {
-      // A hidden tab is stale only after an error, as the browser may have throttled its polling.
+      // Mark a hidden tab as stale only after an error, as the browser may throttle its polling.
       this.isOld = !document.hidden || this.problem !== null;
       this.#draw();
     }, oldAfterMs);

@@ -7,7 +7,7 @@ export interface Entry extends Pick<
   EventBody,
   'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
 > {
-  /** The category for filters. `people` were user requests, and `routine` are normal follow-ups. */
+  /** The filter category: problems, user requests, scheduler decisions, or routine follow-ups. */
   readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
   /** The description without unit and machine. Events with the same one can share a line. */
   readonly what: string;
@@ -97,7 +97,7 @@ function changeOf({ changed, to }: UnitChange): string {
   return isRestart ? 'to be restarted' : `to be ${to?.desiredState}`;
 }
 
-/** Gives each event without a time that of the next event, which is usually its consequence. */
+/** Gives each event without a time the time of the next event, usually its consequence. */
 export function fillTimes(entries: readonly Entry[]): void {
   let next: number | null = null;
   for (const entry of entries.toReversed()) next = entry.at ??= next;
@@ -109,7 +109,7 @@ export interface Line {
   readonly text: string;
 }
 
-/** Groups events into lines, newest first. Like events of instances within a minute are merged. */
+/** Groups events into lines, newest first. Similar events of instances in one minute are merged. */
 export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
   const folds: { entry: Entry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();

@@ -23,7 +23,7 @@ export function areasOf(machines: readonly Machine[]): Area[] {
 /** With more units than this, the overview shows squares instead of names. */
 const maxNamedUnits = 600;
 
-/** Chooses the level of detail. Absent machines and pending units count, to keep it stable. */
+/** Chooses the overview's level of detail. Absent machines count too, so that it does not flip. */
 export function densityOf({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
   if (machines.size > 200) return 'cells';
   return machines.size > 12 || units.size > maxNamedUnits ? 'squares' : 'names';

@@ -22,7 +22,7 @@ import { Mark, Text } from './text.tsx';
 
 interface Props {
   readonly machine: Machine;
-  /** Names that contain one of these words are highlighted. If it is empty, all names are. */
+  /** The search words. Unit names that contain one are highlighted, or all names if it is empty. */
   readonly words: readonly string[];
 }
 

@@ -56,7 +56,7 @@ function countByMinute(entries: readonly Entry[], now: number) {
     wrong: 0,
   }));
   for (const { at, kind } of entries) {
-    // The clock of a machine can be ahead of the browser's.
+    // Clamp to the current minute, because a machine's clock can be ahead of the browser's.
     const bar = bars[59 - Math.max(0, now - minuteOf(at))];
     if (bar === undefined) continue;
     bar.all += 1;

@@ -71,7 +71,7 @@ async function login(
   }
   const key = createKey();
   const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
-  // The server chooses the cluster's name, so it may be invalid or clash with another login.
+  // The server chooses the cluster name, so it may be invalid or clash with an existing login.
   const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
   const isFree = wanted !== null || !isTaken(place(own), fingerprint);
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);

@@ -75,7 +75,7 @@ function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[
   ];
 }
 
-/** Says how many units have left, and why others have stayed. */
+/** Formats the result of a drain: how many units have moved, and why others have stayed. */
 function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): string[] {
   const name = nameOf(machine);
   const staying = units.flatMap(({ unit, type, reason }) =>

@@ -126,7 +126,7 @@ function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
   ];
 }
 
-/** Returns the state of a drain or reboot. A pending reboot has none, as nothing changed yet. */
+/** Returns the --state value of a running drain or reboot. A reboot that still waits has none. */
 function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
   return task === null || task.state === 'waiting' ? [] : [task.state];
 }

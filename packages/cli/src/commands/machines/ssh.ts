@@ -104,7 +104,7 @@ function addressOf({ id, address, hostname }: MachineBody): string {
   );
 }
 
-/** The target that the command line names. With `either`, the text is a machine or a unit. */
+/** The ssh target from the command line. With `either`, the text may name a machine or a unit. */
 export interface SshTarget {
   readonly text: string;
   readonly as: 'machine' | 'unit' | 'either';

@@ -47,7 +47,7 @@ async function accept(context: Context, units: readonly string[], command: Comma
   return acceptRestore(context, body, options);
 }
 
-/** Checks that the API is the local one: a remote error must not trigger a local accept. */
+/** Checks that the target is the local API, as a remote error must not trigger a local accept. */
 function asksThisMachine(
   { environment }: Context,
   { endpoint, tunnel, cluster }: EndpointOptions,

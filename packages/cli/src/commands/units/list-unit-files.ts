@@ -53,7 +53,7 @@ function isOn({ machines }: UnitBody, chosenIds: ReadonlySet<string> | null): bo
   return chosenIds === null || machines.some(({ machine }) => chosenIds.has(machine));
 }
 
-/** @param isFleetctl - whether only machines with the role `holder` are shown */
+/** @param isFleetctl - if true, only holders are listed among a unit's machines, as in fleetctl */
 function columnsFor(
   machineOf: (id: string) => string,
   { full }: Pick<ListOptions, 'full'>,

@@ -37,7 +37,7 @@ async function show<T>(list: ListOfStates<T>, context: Context, options: Options
 }
 
 async function watch<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {
-  // Loaded on demand, because few users need it.
+  // The watch code is loaded on demand, because few calls need it.
   const { watchList } = await import('../../lists/watch-list.ts');
   const client = context.connect();
   const following = { ...client, ...client.followLists() };

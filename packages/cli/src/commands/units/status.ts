@@ -108,7 +108,7 @@ async function showData(context: Context, { args, options }: StatusRequest): Pro
   const { terminal } = context;
   if (output === 'text') return;
   const { units, missing } = selectUnits(args, await knownOrKeptUnits(client, args));
-  // A kept unit may have no record in etcd. Then the selected entry is printed instead.
+  // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
@@ -224,7 +224,7 @@ function endNotes({ condition, ...state }: UnitStateBody): string[] {
   return state.result === 'unsupported' && state.failure !== null ? [state.failure] : [];
 }
 
-/** Names the options by which the unit reserves resources. systemctl(1) shows only what it uses. */
+/** Lists the options by which a unit reserves resources, because systemctl shows only usage. */
 function reservationNotes(text: string | null, name: string): string[] {
   const options = factsOf(name, text).needs.map(({ option }) => option);
   return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
@@ -251,8 +251,8 @@ const notActive = 3;
 const noSuchUnit = 4;
 
 /**
- * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl fails
- * in this case before it calls systemctl.
+ * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl exits
+ * with 1 here, because the original fails before it calls systemctl.
  */
 function unknownStatus({ programName }: Context): number {
   return programName === 'fleetctl' ? exitStatus.failed : noSuchUnit;

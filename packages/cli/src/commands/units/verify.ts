@@ -228,7 +228,7 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
     });
 }
 
-/** Parses another unit of the same run, which counts as wanted, as if all were submitted. */
+/** Parses another verified file for cross-unit checks. It is treated as if it were submitted. */
 function readKnownUnit(text: string | undefined): KnownUnit | null {
   const file = parseIfValid(text);
   return file && { file, isWanted: true };
