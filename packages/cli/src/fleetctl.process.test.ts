@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { makeTls } from '../../api/src/testing/make-tls.ts';
-import { unitStatusOf } from './commands/units/status.ts';
+import { exitStatusFromSystemctl } from './commands/units/status.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
@@ -275,7 +275,7 @@ test.each([
   ['○ web.service\n     Loaded: not-found (Reason: …)\n     Active: inactive (dead)\n', 4],
   ['Unit web.service could not be found.\n', 4],
 ])('%j exits with %d', (text, status) => {
-  expect(unitStatusOf(text)).toBe(status);
+  expect(exitStatusFromSystemctl(text)).toBe(status);
 });
 
 describe('lists', () => {

@@ -23,7 +23,10 @@ test('limits are set, listed, named in a plan, and removed after the deployers',
     out: 'Project shop is confined. Its names begin with shop-.\n',
     err: '',
   });
-  cluster.placed.addMachine(firstId, '127.0.0.1', { hostname: 'old', lacksPortFilter: true });
+  cluster.placed.addMachine(firstId, '127.0.0.1', {
+    hostname: 'old',
+    lacksPortFilter: true,
+  });
   const { out, err } = await run('limits');
   expect(out).toMatch(/^shop +0\/8G +0\/0\.5 +0\/20 +5432,8000-8099$/m);
   expect(err).toContain('ignores SocketBindDeny= on old');

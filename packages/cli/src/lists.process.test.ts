@@ -1,4 +1,4 @@
-import { fit } from './output/live-screen.ts';
+import { fitToScreenHeight } from './output/live-screen.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
@@ -321,8 +321,8 @@ test('reserved resources are shown next to the used ones', async () => {
 
 test('lines that do not fit on the screen are counted', () => {
   const five = ['a', 'b', 'c', 'd', 'e'];
-  expect(fit(five, 6)).toEqual(five);
-  expect(fit(five, 5)).toEqual(['a', 'b', 'c', '... and 2 more']);
-  expect(fit(five, 1)).toEqual(['a', '... and 4 more']);
-  expect(fit(five, 0)).toEqual(five);
+  expect(fitToScreenHeight(five, 6)).toEqual(five);
+  expect(fitToScreenHeight(five, 5)).toEqual(['a', 'b', 'c', '... and 2 more']);
+  expect(fitToScreenHeight(five, 1)).toEqual(['a', '... and 4 more']);
+  expect(fitToScreenHeight(five, 0)).toEqual(five);
 });

@@ -1,21 +1,21 @@
-import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import { Command, CommanderError } from 'commander';
-import { createContext } from './connection/create-context.ts';
+import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import {
   exitStatus,
+  ExitStatusError,
   InterruptedError,
   NothingToDoError,
   OperationError,
-  UnitStatusError,
   UsageError,
 } from './args/errors.ts';
 import { fileProblem } from './args/file-problem.ts';
+import { normalizeArguments } from './args/normalize-arguments.ts';
 import { programNameOf } from './args/program-name.ts';
 import type { ProgramName } from './args/program-name.ts';
-import { defineProgram } from './program.ts';
-import { readArguments } from './args/read-arguments.ts';
+import { createContext } from './connection/create-context.ts';
 import { openTerminal } from './output/terminal.ts';
 import type { Terminal } from './output/terminal.ts';
+import { defineProgram } from './program.ts';
 
 async function main(): Promise<void> {
   const terminal = openTerminal(process.stdout, process.stderr, process.env);
@@ -32,7 +32,7 @@ async function main(): Promise<void> {
   const context = createContext(program, { terminal, environment: process.env, programName });
   try {
     await defineProgram(program, context, process.argv.slice(2));
-    const words = readArguments(program, process.argv.slice(2), programName);
+    const words = normalizeArguments(program, process.argv.slice(2), programName);
     if (words.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: 'user' });
   } catch (error) {
@@ -49,7 +49,7 @@ function reportError(error: unknown, terminal: Terminal, programName: ProgramNam
     // commander has already printed the error. Status 0 means that help or the version was shown.
     return error.exitCode === 0 ? exitStatus.ok : exitStatus.usage;
   }
-  if (error instanceof UnitStatusError) {
+  if (error instanceof ExitStatusError) {
     if (error.message !== '') terminal.printError(`${prefix}${error.message}`);
     return error.status;
   }

@@ -1,15 +1,15 @@
 import { Command, Option } from 'commander';
-import { parseProject, parseSeconds } from './args/option-values.ts';
+import { parseProjectName, parseSeconds } from './args/option-values.ts';
 import { versionLine } from './args/program-name.ts';
 import type { Context } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
 import { addSshOptions } from './connection/ssh-arguments.ts';
 import {
   addFleetctlOptions,
-  allowNoUnits,
+  allowEmptyUnitArguments,
   readFleetctlEnvironment,
 } from './help/fleetctl-options.ts';
-import { preferDottedServices } from './units/dotted-names.ts';
+import { resolveDottedNames } from './units/dotted-names.ts';
 import { verbs } from './verbs.ts';
 
 const exitStatusHelp = {
@@ -54,7 +54,7 @@ export async function defineProgram(
       ).env('MUSTER_ENDPOINT'),
     )
     .option('--cluster <name>', 'a cluster that you are logged in to, or the directory of a login')
-    .option('--as-deployer <project>', 'use only the rights of its deployers', parseProject)
+    .option('--as-deployer <project>', 'use only the rights of its deployers', parseProjectName)
     .option('--timeout <seconds>', 'give up after this time', parseSeconds)
     .addOption(new Option('--ca-file <file>', 'CA certificate (PEM)').env('MUSTER_CA_FILE'))
     .addOption(new Option('--cert-file <file>', 'your certificate (PEM)').env('MUSTER_CERT_FILE'))
@@ -69,17 +69,17 @@ export async function defineProgram(
     // Copy the global --timeout into the options of verbs that wait, see `WaitOptions`.
     const waits = verb.getOptionValue('block') !== undefined;
     if (waits) verb.setOptionValue('timeout', program.getOptionValue('timeout'));
-    return preferDottedServices(context, verb);
+    return resolveDottedNames(context, verb);
   });
   // Load the help texts only if they may be shown, as for a verb with a missing subcommand.
   const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
-    helpVerb.helpGroup((await import('./help/help.ts')).otherVerbs);
+    helpVerb.helpGroup((await import('./help/help.ts')).otherVerbsHeading);
     (await import('./help/add-help.ts')).addHelp(program, context);
   }
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);
-    allowNoUnits(program);
+    allowEmptyUnitArguments(program);
     readFleetctlEnvironment(program, context);
   }
   return program;

@@ -1,7 +1,7 @@
-import { expandRanges } from './args/expand-ranges.ts';
-import { filterByUnit, selectUnits } from './units/select-units.ts';
-import { formatTable } from './output/table.ts';
+import { expandBraces } from './args/expand-braces.ts';
 import { unitNameOf } from './directory/file-names.ts';
+import { formatTable } from './output/table.ts';
+import { filterByUnit, selectUnits } from './units/select-units.ts';
 
 test.each<[string, string, string[]]>([
   ['a plain name', 'web', ['web']],
@@ -13,7 +13,7 @@ test.each<[string, string, string[]]>([
   ['braces that mean nothing', 'a{b}c', ['a{b}c']],
   ['a range of something else', 'a{x..y}c', ['a{x..y}c']],
 ])('%s: %s', (_, argument, expected) => {
-  expect(expandRanges(argument)).toEqual(expected);
+  expect(expandBraces(argument)).toEqual(expected);
 });
 
 test.each([

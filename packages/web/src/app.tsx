@@ -1,14 +1,14 @@
 import { useLayoutEffect } from 'preact/hooks';
 import type { LiveCluster } from './live/live-cluster.ts';
-import { clock, number } from './model/text.ts';
-import { address } from './parts/address.ts';
+import { formatNumber, formatTimeOfDay } from './model/text.ts';
 import { Header } from './parts/header.tsx';
 import { PageContext } from './parts/hooks.ts';
-import { KeyHelp } from './parts/keys.tsx';
+import { ShortcutsDialog } from './parts/keys.tsx';
 import { Age, Text } from './parts/text.tsx';
+import { parseUrlHash } from './parts/url-hash.ts';
 import { EventsView } from './views/events.tsx';
 import { MachineView } from './views/machine.tsx';
-import { NowView } from './views/now.tsx';
+import { OverviewView } from './views/now.tsx';
 import { RoutesView } from './views/routes.tsx';
 import { UnitView } from './views/unit.tsx';
 import { UnitsView } from './views/units.tsx';
@@ -24,7 +24,7 @@ export function App({ live }: { live: LiveCluster }) {
     page ? `${verdict} · muster` : 'muster',
     page ? wrong === 0 && oldSince === null : problem === null,
   );
-  const { view, name } = address();
+  const { view, name } = parseUrlHash();
   useLayoutEffect(() => {
     // Move the keyboard focus to the new view, unless another element, like the search, has it.
     if (document.activeElement === document.body) document.querySelector('main')?.focus();
@@ -40,7 +40,7 @@ export function App({ live }: { live: LiveCluster }) {
       />
       {oldSince !== null && (
         <p class="old" role="alert">
-          This picture is from {clock(oldSince)}, <Age since={oldSince} /> ago:{' '}
+          This picture is from {formatTimeOfDay(oldSince)}, <Age since={oldSince} /> ago:{' '}
           <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no answer')} />.
         </p>
       )}
@@ -51,7 +51,7 @@ export function App({ live }: { live: LiveCluster }) {
           <NoPicture live={live} />
         )}
       </main>
-      <KeyHelp hasRoutes={hasRoutes} />
+      <ShortcutsDialog hasRoutes={hasRoutes} />
     </>
   );
 }
@@ -60,7 +60,7 @@ export function App({ live }: { live: LiveCluster }) {
 function verdictOf(wrong: number | undefined): string {
   if (wrong === undefined) return 'This musterd is too old to say if all is well.';
   if (wrong === 0) return 'All is well.';
-  return wrong === 1 ? 'One thing is wrong.' : `${number(wrong)} things are wrong.`;
+  return wrong === 1 ? 'One thing is wrong.' : `${formatNumber(wrong)} things are wrong.`;
 }
 
 function viewOf(view: string, name: string, verdict: string) {
@@ -76,7 +76,7 @@ function viewOf(view: string, name: string, verdict: string) {
     case 'machine':
       return <MachineView id={name} />;
     default:
-      return <NowView verdict={verdict} />;
+      return <OverviewView verdict={verdict} />;
   }
 }
 

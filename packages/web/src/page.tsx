@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { App } from './app.tsx';
 import { LiveCluster } from './live/live-cluster.ts';
-import { onKey } from './parts/keys.tsx';
+import { handleShortcutKey } from './parts/keys.tsx';
 
 const live = new LiveCluster(draw);
 
@@ -13,6 +13,6 @@ function draw(): void {
 addEventListener('hashchange', () =>
   location.hash.startsWith('#link=') ? location.reload() : draw(),
 );
-addEventListener('keydown', onKey);
+addEventListener('keydown', handleShortcutKey);
 void live.run();
 draw();

@@ -19,7 +19,7 @@ export class NothingToDoError extends Error {
  * Exits with a specific status, for example that of the unit that `status` has shown. An empty
  * message means that everything has been printed already.
  */
-export class UnitStatusError extends Error {
+export class ExitStatusError extends Error {
   override readonly name = 'UnitStatusError';
   readonly status: number;
 
@@ -33,13 +33,13 @@ export class UnitStatusError extends Error {
  * Creates the error for a failed command that has already printed the reasons.
  * @param summary - the last line that musterctl prints; fleetctl prints none
  */
-export function failureAfterReasons(
+export function alreadyReportedError(
   programName: ProgramName,
   summary: string,
   options?: ErrorOptions,
 ): Error {
   return programName === 'fleetctl'
-    ? new UnitStatusError(exitStatus.failed, '', options)
+    ? new ExitStatusError(exitStatus.failed, '', options)
     : new OperationError(summary, options);
 }
 

@@ -1,7 +1,7 @@
 import { messageOf } from '@muster/core';
 
 /** The reason why a file could not be read or written. */
-export interface FileProblem {
+interface FileProblem {
   /** A code of errno(3), such as `ENOENT`; '' for any other error. */
   readonly code: string;
   /** A short description of the error, without the file name. */

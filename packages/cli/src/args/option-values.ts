@@ -14,12 +14,12 @@ export function parseSeconds(text: string): number {
   throw new InvalidArgumentError('It must be a number of seconds.');
 }
 
-export function parseProject(text: string): string {
+export function parseProjectName(text: string): string {
   if (projectNamePattern.test(text)) return text;
   throw new InvalidArgumentError('It must be 1 to 63 of the characters a-z, 0-9 and -.');
 }
 
 /** Collects the values of an option that can be repeated. */
-export function collect(value: string, before: readonly string[] = []): readonly string[] {
+export function collectValues(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }

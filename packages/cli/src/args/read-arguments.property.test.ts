@@ -1,9 +1,9 @@
-import fc from 'fast-check';
-import { UsageError } from './errors.ts';
-import { defineProgram } from '../program.ts';
-import { readArguments } from './read-arguments.ts';
-import type { Terminal } from '../output/terminal.ts';
 import { Command } from 'commander';
+import fc from 'fast-check';
+import type { Terminal } from '../output/terminal.ts';
+import { defineProgram } from '../program.ts';
+import { UsageError } from './errors.ts';
+import { normalizeArguments } from './normalize-arguments.ts';
 
 const terminal: Terminal = {
   print: () => {},
@@ -39,7 +39,7 @@ describe.each(['musterctl', 'fleetctl'] as const)(
     });
     const read = (words: readonly string[]): string[] | null => {
       try {
-        return readArguments(program, words, programName);
+        return normalizeArguments(program, words, programName);
       } catch (error) {
         if (error instanceof UsageError) return null;
         throw error;

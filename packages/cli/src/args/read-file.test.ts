@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { readTls } from '../connection/endpoint-option.ts';
+import { readTlsFiles } from '../connection/endpoint-option.ts';
 import { readUnitFile } from '../units/read-unit-file.ts';
 import { readLimited } from './read-file.ts';
 
@@ -11,6 +11,6 @@ test('a file is read up to exactly its limit', () => {
 
 test('a file without an end is refused', () => {
   const sentence = 'cannot read /dev/zero: larger than 16M';
-  expect(() => readTls({ caFile: '/dev/zero' })).toThrow(sentence);
+  expect(() => readTlsFiles({ caFile: '/dev/zero' })).toThrow(sentence);
   expect(() => readUnitFile('/dev/zero')).toThrow(sentence);
 });

@@ -8,14 +8,14 @@ import { UnreachableError } from '@muster/client';
 import { formatBytes, InvalidInputError } from '@muster/core';
 import { exitStatus, OperationError, UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
-import { explainOldVersion } from '../connection/api-errors.ts';
+import { throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { Progress } from '../files/progress.ts';
-import { foldNames } from '../output/fold-names.ts';
+import { TransferProgress } from '../files/transfer-progress.ts';
+import { foldInstanceNames } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 
-export interface SaveOptions {
+export interface BackupOptions {
   readonly recipient?: readonly string[];
   readonly withoutFiles?: boolean;
   readonly force?: boolean;
@@ -27,7 +27,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 export async function saveBackup(
   context: Context,
   path: string,
-  options: SaveOptions,
+  options: BackupOptions,
 ): Promise<void> {
   const { terminal } = context;
   const { recipient: recipients = [], withoutFiles = false, force = false } = options;
@@ -38,7 +38,7 @@ export async function saveBackup(
     recipients.length === 0 ? null : await encryptionFor(recipients).catch(asUsageError);
   const client = context.connect();
   const temporary = join(dirname(path), `.musterctl-backup.${randomBytes(6).toString('hex')}`);
-  const progress = new Progress(terminal);
+  const progress = new TransferProgress(terminal);
   const cleanUp = removeAtEnd(temporary, terminal);
   let bytes = 0;
   async function* received(): AsyncGenerator<Uint8Array> {
@@ -81,7 +81,7 @@ export async function saveBackup(
     }
     const { code, text } = fileProblem(error);
     if (code !== '') throw new OperationError(`cannot write ${printable(path)}: ${text}`);
-    explainOldVersion(error);
+    throwUpgradeHint(error);
   } finally {
     progress.close();
     cleanUp();
@@ -176,5 +176,5 @@ function report(
 function lackOf({ manifest }: Pick<CheckedBackup, 'manifest'>): string | null {
   const units = [...new Set(manifest?.missingTrees?.flatMap((tree) => tree.units))];
   if (units.length === 0) return null;
-  return `the backup lacks the files of ${printable(foldNames(units).join(', '))}, which its server cannot get`;
+  return `the backup lacks the files of ${printable(foldInstanceNames(units).join(', '))}, which its server cannot get`;
 }

@@ -1,30 +1,30 @@
 import type { Command } from 'commander';
 import type { PolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { assertCurrent } from '../connection/api-errors.ts';
+import { assertNotStale } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
+import { formatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
 
-export function addCluster(program: Command, context: Context): void {
+export function addClusterCommand(program: Command, context: Context): void {
   const cluster = program
     .command('cluster')
     .description('show or change the settings of the cluster');
   cluster
     .command('show', { isDefault: true })
     .description('show the settings, and who set them')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
       const { policy } = await context.connect().cluster();
       await printPolicy(context, output, policy);
-      assertCurrent(context);
+      assertNotStale(context);
     });
   cluster
     .command('set')
     .description('change a setting; running units stay where they are')
     .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
-    .addOption(dataOption())
-    .action(async (pair: string, { output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async (pair: string, { output }: OutputOptions) => {
       const setting = readSetting(pair);
       await printPolicy(context, output, await context.connect().setPolicy(setting));
     });
@@ -32,7 +32,7 @@ export function addCluster(program: Command, context: Context): void {
 
 async function printPolicy(
   { terminal }: Context,
-  output: DataOptions['output'],
+  output: OutputOptions['output'],
   policy: PolicyBody,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, policy);

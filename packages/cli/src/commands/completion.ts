@@ -5,7 +5,7 @@ import type { Context } from '../connection/context.ts';
 const shells = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof shells)[number];
 
-export function addCompletion(program: Command, context: Context): void {
+export function addCompletionCommand(program: Command, context: Context): void {
   program
     .command('completion')
     .description('print a completion script for a shell')
@@ -17,14 +17,14 @@ export function addCompletion(program: Command, context: Context): void {
 }
 
 /** The hidden verb that the completion scripts call. It needs all other verbs to be defined. */
-export function addComplete(program: Command, context: Context): void {
+export function addHiddenCompleteCommand(program: Command, context: Context): void {
   program
     .command('__complete', { hidden: true })
     .addArgument(new Argument('<shell>').choices(shells))
     .argument('[word...]')
     .action(async (shell: Shell, args: string[]) => {
-      const { complete } = await import('../completion/complete.ts');
-      const lines = await complete(program, context, { shell, args });
+      const { completeCommandLine } = await import('../completion/complete.ts');
+      const lines = await completeCommandLine(program, context, { shell, args });
       if (lines.length > 0) context.terminal.print(lines.join('\n'));
     });
 }

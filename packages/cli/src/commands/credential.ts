@@ -3,26 +3,26 @@ import { credentialNameProblem } from '@muster/core';
 import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { foldNames } from '../output/fold-names.ts';
+import { foldInstanceNames } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import { localMinute } from '../output/time-text.ts';
-import type { WaitOptions } from '../progress/follow.ts';
+import { formatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { formatLocalDateTime } from '../output/time-text.ts';
+import type { WaitOptions } from '../progress/poll-operation.ts';
 import { waitForProxies } from '../progress/wait-for-proxies.ts';
 import { waitForRestarts } from '../progress/wait-for-restarts.ts';
 
-interface SetOptions extends DataOptions, WaitOptions {
+interface SetOptions extends OutputOptions, WaitOptions {
   readonly restart: boolean;
   readonly allowEmpty?: boolean;
   readonly discardPrevious?: boolean;
 }
 
-interface UndoOptions extends DataOptions, WaitOptions {
+interface UndoOptions extends OutputOptions, WaitOptions {
   readonly force?: boolean;
 }
 
@@ -31,16 +31,16 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
   cells: {
     name: ({ name }) => name,
     bytes: ({ size }) => String(size),
-    set: ({ origin }) => (origin.at === undefined ? '-' : localMinute(origin.at)),
+    set: ({ origin }) => (origin.at === undefined ? '-' : formatLocalDateTime(origin.at)),
     by: ({ origin }) => printable(origin.by),
-    units: ({ units }) => foldNames(units).join(' ') || '-',
+    units: ({ units }) => foldInstanceNames(units).join(' ') || '-',
   },
   normal: fields,
   wide: fields,
   nameOf: ({ name }) => name,
 };
 
-export function addCredential(program: Command, context: Context): void {
+export function addCredentialCommand(program: Command, context: Context): void {
   const { terminal, connect } = context;
   const credential = program.command('credential').description('give secrets to units');
   credential
@@ -52,7 +52,7 @@ export function addCredential(program: Command, context: Context): void {
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
     .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
       set(context, options, checkedName(name), file),
     );
@@ -62,32 +62,32 @@ export function addCredential(program: Command, context: Context): void {
     .argument('<name>', 'name of a credential')
     .option('--force', 'try a value again that was rolled back')
     .option('--no-block', 'do not wait for the restarts')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
   credential
     .command('discard')
     .description('remove the previous value, so that it cannot come back')
     .argument('<name>', 'name of a credential')
-    .addOption(dataOption())
-    .action(async (name: string, { output }: DataOptions) => {
-      const done = await connect().discardPreviousValue(checkedName(name)).catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async (name: string, { output }: OutputOptions) => {
+      const done = await connect().discardPreviousValue(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`No previous value of ${name} is kept.`);
       else await printData(terminal, output, done);
     });
   withListOptions(credential.command('list'), fields)
     .description('list the credentials, without their values')
     .action(async (options: ListOptions) => {
-      const { credentials } = await connect().credentials().catch(explainOldVersion);
+      const { credentials } = await connect().credentials().catch(throwUpgradeHint);
       await printList(context, columns, options, credentials);
-      assertCurrent(context);
+      assertNotStale(context);
     });
   credential
     .command('remove')
     .description('remove a credential that no unit names')
     .argument('<name>', 'name of a credential')
-    .addOption(dataOption())
-    .action(async (name: string, { output }: DataOptions) => {
-      const removed = await connect().removeCredential(checkedName(name)).catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async (name: string, { output }: OutputOptions) => {
+      const removed = await connect().removeCredential(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`${name} is removed.`);
       else await printData(terminal, output, removed);
     });
@@ -113,14 +113,14 @@ async function set(context: Context, options: SetOptions, name: string, file = '
     );
   }
   const how = { restart, ...(discardPrevious && { keepPrevious: false as const }) };
-  const written = await client.setCredential(name, value, how).catch(explainOldVersion);
+  const written = await client.setCredential(name, value, how).catch(throwUpgradeHint);
   await followValue(context, options, written);
 }
 
 async function undo(context: Context, options: UndoOptions, name: string): Promise<void> {
   const { terminal, connect } = context;
   const { force = false, output } = options;
-  const written = await connect().undoCredential(name, force).catch(explainOldVersion);
+  const written = await connect().undoCredential(name, force).catch(throwUpgradeHint);
   if (written.result !== 'unchanged')
     return followValue(context, { ...options, restart: true }, written);
   if (output !== 'text') return printData(terminal, output, written);

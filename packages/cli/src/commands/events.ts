@@ -6,8 +6,8 @@ import { escapeGlob } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { expandRanges } from '../args/expand-ranges.ts';
-import { collect, parseCount } from '../args/option-values.ts';
+import { expandBraces } from '../args/expand-braces.ts';
+import { collectValues, parseCount } from '../args/option-values.ts';
 import type { Context } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
@@ -25,7 +25,7 @@ interface Options {
   readonly output: 'text' | 'json';
 }
 
-export function addEvents(program: Command, context: Context): void {
+export function addEventsCommand(program: Command, context: Context): void {
   program
     .command('events')
     .description('show what happened, who asked for it, and why')
@@ -33,7 +33,7 @@ export function addEvents(program: Command, context: Context): void {
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
-    .option('--machine <machine>', 'only events of this machine; can be repeated', collect)
+    .option('--machine <machine>', 'only events of this machine; can be repeated', collectValues)
     .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
     .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
@@ -54,7 +54,7 @@ async function queryFor(
   const machines: string[] = [];
   for (const machine of options.machine ?? []) machines.push(await findMachine(client, machine));
   return {
-    units: args.flatMap(expandRanges).flatMap(patternsFor),
+    units: args.flatMap(expandBraces).flatMap(patternsFor),
     machines,
     types: options.type ?? [],
     ...(options.after === undefined ? {} : { after: options.after }),

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { some } from '@muster/core';
 import type { TreesBody } from '@muster/protocol';
-import { assertCurrent } from '../connection/api-errors.ts';
+import { assertNotStale } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { compareNames } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
@@ -12,14 +12,14 @@ type Row = TreesBody['trees'][number];
 
 const mostUsers = 3;
 
-export function addFiles(program: Command, context: Context): void {
+export function addFilesCommand(program: Command, context: Context): void {
   withListOptions(program.command('files'), columns(0, false).wide)
     .description('list the trees of files that travel with units')
     .action(async (options: ListOptions) => {
       const { trees, keepers } = await context.connect().trees();
       const isWhole = options.full === true;
       await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
-      assertCurrent(context);
+      assertNotStale(context);
     });
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { NamesBody } from '@muster/protocol';
-import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { FieldsOption, printList } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
@@ -10,7 +10,7 @@ import { outputOption } from '../output/print-data.ts';
 type Row = NamesBody['names'][number];
 type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };
 
-export function addNames(program: Command, context: Context): void {
+export function addNamesCommand(program: Command, context: Context): void {
   program
     .command('names')
     .description('list the names under which programs find units')
@@ -19,7 +19,7 @@ export function addNames(program: Command, context: Context): void {
     .option('-l, --full', 'do not shorten machine ids')
     .option('--no-legend', 'do not print the header')
     .action(async ({ output, ...options }: Options) => {
-      const { names, hosts } = await context.connect().names().catch(explainOldVersion);
+      const { names, hosts } = await context.connect().names().catch(throwUpgradeHint);
       if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
       else {
         const rows = output === 'table' ? oneForEachCopy(names) : names;
@@ -31,7 +31,7 @@ export function addNames(program: Command, context: Context): void {
           rows,
         );
       }
-      assertCurrent(context);
+      assertNotStale(context);
     });
 }
 

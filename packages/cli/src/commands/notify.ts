@@ -11,22 +11,22 @@ import {
 import type { NotifyBody, NotifyRequest } from '@muster/protocol';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { printable } from '../output/plain-text.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import { localMinute } from '../output/time-text.ts';
+import { formatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { formatLocalDateTime } from '../output/time-text.ts';
 
-interface SetOptions extends DataOptions, Pick<NotifyRequest, 'webhook' | 'unit' | 'format'> {
+interface SetOptions extends OutputOptions, Pick<NotifyRequest, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;
   readonly after?: number;
 }
 
-export function addNotify(program: Command, context: Context): void {
+export function addNotifyCommand(program: Command, context: Context): void {
   const { terminal, connect } = context;
-  const show = async (answer: Promise<NotifyBody>, { output }: DataOptions): Promise<void> => {
-    const body = await answer.catch(explainOldVersion);
+  const show = async (answer: Promise<NotifyBody>, { output }: OutputOptions): Promise<void> => {
+    const body = await answer.catch(throwUpgradeHint);
     if (output === 'text') for (const line of linesOf(body)) terminal.print(printable(line));
     else await printData(terminal, output, body);
   };
@@ -40,29 +40,29 @@ export function addNotify(program: Command, context: Context): void {
     .option('--no-heartbeat', 'remove the heartbeat')
     .addOption(new Option('--format <format>', 'of the messages').choices(notifyFormats))
     .option('--after <time>', 'how long a cause has to hold (at first: 1min)', parseAfter)
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action(async (options: SetOptions) =>
       show(connect().setNotify(await requestOf(options)), options),
     );
   notify
     .command('show')
     .description('show the settings, and what is not delivered')
-    .addOption(dataOption())
-    .action(async (options: DataOptions) => {
+    .addOption(formatOption())
+    .action(async (options: OutputOptions) => {
       const client = connect();
       await show(client.notify(), options);
-      assertCurrent(context);
+      assertNotStale(context);
     });
   notify
     .command('test')
     .description('send a test message, and call the heartbeat')
-    .addOption(dataOption())
-    .action((options: DataOptions) => sendTest(context, options));
+    .addOption(formatOption())
+    .action((options: OutputOptions) => sendTest(context, options));
   notify
     .command('off')
     .description('turn notifications off, and forget the URLs')
-    .addOption(dataOption())
-    .action((options: DataOptions) => show(connect().removeNotify(), options));
+    .addOption(formatOption())
+    .action((options: OutputOptions) => show(connect().removeNotify(), options));
 }
 
 function parseAfter(text: string): number {
@@ -93,8 +93,8 @@ async function readUrl(option: string, file: string): Promise<string> {
   );
 }
 
-async function sendTest({ terminal, connect }: Context, { output }: DataOptions): Promise<void> {
-  const { calls } = await connect().testNotify().catch(explainOldVersion);
+async function sendTest({ terminal, connect }: Context, { output }: OutputOptions): Promise<void> {
+  const { calls } = await connect().testNotify().catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, { calls });
   for (const { target, failure } of calls)
     if (output === 'text' && failure === null) terminal.print(`The ${target} works.`);
@@ -111,7 +111,9 @@ function linesOf({ settings, open, unsent, failure }: NotifyBody): string[] {
     `Messages:  ${target === null ? 'none' : messages}`,
     `Heartbeat: ${hasHeartbeat ? 'each minute' : 'none'}`,
     ...(unsent === 0 ? [] : [`Unsent:    ${unsent}`]),
-    ...(failure === null ? [] : [`Failing:   since ${localMinute(failure.since)}: ${failure.why}`]),
+    ...(failure === null
+      ? []
+      : [`Failing:   since ${formatLocalDateTime(failure.since)}: ${failure.why}`]),
     ...open.map(({ title }) => `Open:      ${title}`),
   ];
 }

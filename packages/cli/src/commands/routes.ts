@@ -1,12 +1,12 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { ListOptions } from '../lists/list.ts';
-import { routeColumns, routeNotes } from '../lists/route-list.ts';
+import { routeColumns, routeTableNotes } from '../lists/route-list.ts';
 
-export function addRoutes(program: Command, context: Context): void {
+export function addRoutesCommand(program: Command, context: Context): void {
   const routes = program
     .command('routes')
     .description('list the hosts that the proxy serves, and their certificates');
@@ -23,16 +23,16 @@ export function addRoutes(program: Command, context: Context): void {
 }
 
 async function printAuthority(context: Context): Promise<void> {
-  const { certificate } = await context.connect().routeAuthority().catch(explainOldVersion);
+  const { certificate } = await context.connect().routeAuthority().catch(throwUpgradeHint);
   context.terminal.print(certificate.trimEnd());
 }
 
 async function listRoutes(context: Context, options: ListOptions): Promise<void> {
-  const body = await context.connect().routes().catch(explainOldVersion);
+  const body = await context.connect().routes().catch(throwUpgradeHint);
   const isFull = options.full === true;
   await printList(context, routeColumns(body.proxies.length, isFull), options, body.routes);
   const isTable = options.output === 'table' || options.output === 'wide';
-  const notes = isTable && options.legend ? routeNotes(body, isFull) : [];
+  const notes = isTable && options.legend ? routeTableNotes(body, isFull) : [];
   if (notes.length > 0) context.terminal.print(['', ...notes].join('\n'));
-  assertCurrent(context);
+  assertNotStale(context);
 }

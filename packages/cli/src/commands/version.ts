@@ -2,15 +2,15 @@ import type { Command } from 'commander';
 import { version } from '@muster/core';
 import { versionLine } from '../args/program-name.ts';
 import type { Context } from '../connection/context.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
+import { formatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
 
-export function addVersion(program: Command, { terminal, programName }: Context): void {
+export function addVersionCommand(program: Command, { terminal, programName }: Context): void {
   program
     .command('version')
     .description('print the version of this program')
-    .addOption(dataOption())
-    .action(({ output }: DataOptions) =>
+    .addOption(formatOption())
+    .action(({ output }: OutputOptions) =>
       output === 'text'
         ? terminal.print(versionLine(programName))
         : printData(terminal, output, { version }),

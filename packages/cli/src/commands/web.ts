@@ -6,7 +6,7 @@ import type { WebOptions } from '../web/run-web.ts';
 /** The size of `sun_path` on macOS without the final NUL. Node would truncate a longer path. */
 const maxSocketPathBytes = 103;
 
-export function addWeb(program: Command, context: Context): void {
+export function addWebCommand(program: Command, context: Context): void {
   program
     .command('web')
     .description('show the cluster in a browser')
@@ -19,8 +19,8 @@ export function addWeb(program: Command, context: Context): void {
     )
     .action(async (options: WebOptions) => {
       // The web server is loaded on demand, so that other verbs start no slower.
-      const { runWeb } = await import('../web/run-web.ts');
-      await runWeb(context, context.connect(), options);
+      const { runWebServer } = await import('../web/run-web.ts');
+      await runWebServer(context, context.connect(), options);
     });
 }
 

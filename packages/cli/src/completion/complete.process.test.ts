@@ -2,16 +2,16 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import path from 'node:path';
 import { Command } from 'commander';
+import type { ProgramName } from '../args/program-name.ts';
 import { createContext } from '../connection/create-context.ts';
 import { verbPath } from '../help/add-help.ts';
+import { FieldsOption } from '../lists/list.ts';
+import type { Terminal } from '../output/terminal.ts';
 import { defineProgram } from '../program.ts';
-import type { ProgramName } from '../args/program-name.ts';
 import { m1, useCliCluster } from '../testing/cli-cluster.ts';
 import { fillForCompletion, hostile } from '../testing/completion-units.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { complete } from './complete.ts';
-import { FieldsOption } from '../lists/list.ts';
-import { operandSources, valueSourceOf } from './sources.ts';
+import { completeCommandLine } from './complete.ts';
+import { operandCompletionSources, optionCompletionSource } from './sources.ts';
 
 const current = useCliCluster();
 beforeEach(() => fillForCompletion(current()));
@@ -34,7 +34,10 @@ async function programFor(
   const program = new Command();
   const context = createContext(program, { terminal, environment, programName });
   await defineProgram(program, context);
-  return { program, offer: (args) => complete(program, context, { shell: 'zsh', args }) };
+  return {
+    program,
+    offer: (args) => completeCommandLine(program, context, { shell: 'zsh', args }),
+  };
 }
 
 /** Returns the candidates for the last of the words, without their descriptions. */
@@ -284,14 +287,15 @@ test('every operand and every option value has a source or is listed as free tex
       ...verb.options
         .filter((option) => option.required || option.optional)
         .filter((option) => option.argChoices === undefined && !(option instanceof FieldsOption))
-        .filter((option) => valueSourceOf(verbPath(verb), option) === undefined)
+        .filter((option) => optionCompletionSource(verbPath(verb), option) === undefined)
         .map(({ long = '' }) => long)
         .filter((long) => !free.split(' ').includes(long)),
       ...verb.registeredArguments
-        .slice(operandSources[verbPath(verb)]?.length ?? 0)
+        .slice(operandCompletionSources[verbPath(verb)]?.length ?? 0)
         .filter(
           ({ argChoices, variadic }) =>
-            argChoices === undefined && !(variadic && operandSources[verbPath(verb)] !== undefined),
+            argChoices === undefined &&
+            !(variadic && operandCompletionSources[verbPath(verb)] !== undefined),
         )
         .map((argument) => `${verbPath(verb)} ${argument.name()}`),
     ]);

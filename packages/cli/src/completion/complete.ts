@@ -1,33 +1,33 @@
-import type { ApiClient } from '@muster/client';
 import type { Command } from 'commander';
+import type { ApiClient } from '@muster/client';
 import type { Context } from '../connection/context.ts';
-import { findCandidates } from './find-candidates.ts';
 import { findCursorContext } from './cursor-context.ts';
 import type { CursorContext } from './cursor-context.ts';
-import { renderBash, renderFish, renderZsh } from './render.ts';
-import { readShellLine } from './shell-line.ts';
-import type { Cluster } from './sources.ts';
+import { findCompletions } from './find-candidates.ts';
+import { bashCompletions, fishCompletions, zshCompletions } from './render.ts';
+import { parseShellLine } from './shell-line.ts';
+import type { ClusterLists } from './sources.ts';
 
 /**
  * Returns the words that a shell offers at the cursor. Errors give an empty result and no message.
  * @param args - for bash the line up to the cursor and the value of COMP_WORDBREAKS; for other
  *   shells the words after the program, up to the one at the cursor
  */
-export async function complete(
+export async function completeCommandLine(
   program: Command,
   context: Context,
   { shell, args }: { readonly shell: 'bash' | 'zsh' | 'fish'; readonly args: readonly string[] },
 ): Promise<string[]> {
   const [text = '', breaks = ''] = args;
-  const line = shell === 'bash' ? readShellLine(text, breaks) : null;
+  const line = shell === 'bash' ? parseShellLine(text, breaks) : null;
   const cursor = findCursorContext(program, line === null ? args : line.words.slice(1));
   applyGlobals(program, cursor);
-  const found = await findCandidates(
+  const found = await findCompletions(
     cursor,
     clusterOf(() => context.connect({ isBrief: true })),
   );
-  if (line !== null) return renderBash(found, cursor, line);
-  return shell === 'zsh' ? renderZsh(found, cursor) : renderFish(found, cursor);
+  if (line !== null) return bashCompletions(found, cursor, line);
+  return shell === 'zsh' ? zshCompletions(found, cursor) : fishCompletions(found, cursor);
 }
 
 /**
@@ -50,7 +50,7 @@ function applyGlobals(program: Command, { globals }: CursorContext): void {
   }
 }
 
-function clusterOf(connect: () => ApiClient): Cluster {
+function clusterOf(connect: () => ApiClient): ClusterLists {
   const client = once(connect);
   const all = once(() => client().allMachines());
   return {

@@ -1,5 +1,10 @@
 import type { Command, Option } from 'commander';
-import { collectOptions, findVerb, impliedVerb, subcommand } from '../args/read-arguments.ts';
+import {
+  expandVerbPrefix,
+  findSubcommand,
+  implicitShowCommand,
+  optionsByFlag,
+} from '../args/normalize-arguments.ts';
 
 /** The position of the cursor in a command line, and what can be completed there. */
 export interface CursorContext {
@@ -40,7 +45,7 @@ class LineParser {
   constructor(program: Command) {
     this.#program = program;
     this.#command = program;
-    this.#options = collectOptions(program);
+    this.#options = optionsByFlag(program);
   }
 
   readWord(word: string): void {
@@ -123,7 +128,7 @@ class LineParser {
 
   #readVerb(word: string): void {
     if (word === 'help' && this.#command === this.#program) return;
-    const implied = impliedVerb(this.#command, word);
+    const implied = implicitShowCommand(this.#command, word);
     if (implied !== null) this.#operands.push(word);
     const verb = implied ?? verbOf(this.#command, word);
     if (verb === null) this.#isVerbUnknown = true;
@@ -148,7 +153,7 @@ function takesValue(option: Option | undefined): boolean {
 
 function verbOf(command: Command, word: string): Command | null {
   try {
-    return subcommand(command, findVerb(command, word));
+    return findSubcommand(command, expandVerbPrefix(command, word));
   } catch {
     // The abbreviated verb is ambiguous, so there is nothing to complete.
     return null;

@@ -1,14 +1,14 @@
 import type { Command, Option } from 'commander';
-import { impliedVerb } from '../args/read-arguments.ts';
+import { implicitShowCommand } from '../args/normalize-arguments.ts';
 import { verbPath } from '../help/add-help.ts';
 import { FieldsOption } from '../lists/list.ts';
 import type { CursorContext } from './cursor-context.ts';
-import { operandSources, valueSourceOf } from './sources.ts';
-import type { Candidate, Cluster, Source } from './sources.ts';
+import { operandCompletionSources, optionCompletionSource } from './sources.ts';
+import type { ClusterLists, Completion, CompletionSource } from './sources.ts';
 
 /** The words that can be completed at the cursor. */
-export interface Candidates {
-  readonly list: readonly Candidate[];
+export interface Completions {
+  readonly list: readonly Completion[];
   /** The kind of files that are also offered; null for none. */
   readonly files: 'file' | 'unit file' | null;
 }
@@ -17,7 +17,10 @@ export interface Candidates {
  * Returns the words that fit at the cursor. Names from the cluster are missing if it does not
  * answer.
  */
-export async function findCandidates(cursor: CursorContext, cluster: Cluster): Promise<Candidates> {
+export async function findCompletions(
+  cursor: CursorContext,
+  cluster: ClusterLists,
+): Promise<Completions> {
   const { list, files } = await candidatesAt(cursor, cluster);
   return {
     list: list.filter(({ value }) => value.startsWith(cursor.typed)),
@@ -25,7 +28,10 @@ export async function findCandidates(cursor: CursorContext, cluster: Cluster): P
   };
 }
 
-function candidatesAt(cursor: CursorContext, cluster: Cluster): Candidates | Promise<Candidates> {
+function candidatesAt(
+  cursor: CursorContext,
+  cluster: ClusterLists,
+): Completions | Promise<Completions> {
   const { wanted, command } = cursor;
   switch (wanted.type) {
     case 'nothing':
@@ -42,13 +48,13 @@ function candidatesAt(cursor: CursorContext, cluster: Cluster): Candidates | Pro
 }
 
 /** Completes subcommands, and the operands of an implied one, as in `rollout PROJECT`. */
-async function verbsAt(cursor: CursorContext, cluster: Cluster): Promise<Candidates> {
-  const command = impliedVerb(cursor.command, '');
+async function verbsAt(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+  const command = implicitShowCommand(cursor.command, '');
   const operands = command === null ? null : await operandsAt(0, { ...cursor, command }, cluster);
   return { list: [...verbsOf(cursor.command), ...(operands?.list ?? [])], files: null };
 }
 
-function verbsOf(command: Command): Candidate[] {
+function verbsOf(command: Command): Completion[] {
   const help = command.createHelp();
   return help.visibleCommands(command).map((verb) => ({
     value: verb.name(),
@@ -57,7 +63,7 @@ function verbsOf(command: Command): Candidate[] {
 }
 
 /** Returns the options of the verb and the global options. */
-function flagsOf(command: Command): Candidate[] {
+function flagsOf(command: Command): Completion[] {
   const help = command.createHelp();
   const found = new Map<string, string>();
   for (let at: Command | null = command; at !== null; at = at.parent) {
@@ -72,41 +78,41 @@ function flagsOf(command: Command): Candidate[] {
 function valuesOf(
   option: Option,
   cursor: CursorContext,
-  cluster: Cluster,
-): Candidates | Promise<Candidates> {
+  cluster: ClusterLists,
+): Completions | Promise<Completions> {
   if (option.argChoices !== undefined) return fixedCandidates(option.argChoices);
   if (option instanceof FieldsOption) {
     // The value is a list separated by commas, of which the last part is completed.
     const before = cursor.typed.slice(0, cursor.typed.lastIndexOf(',') + 1);
     return fixedCandidates(option.fields.map((field) => `${before}${field}`));
   }
-  const source = valueSourceOf(verbPath(cursor.command), option);
+  const source = optionCompletionSource(verbPath(cursor.command), option);
   return source === undefined ? fixedCandidates([]) : collect([source], cursor, cluster);
 }
 
 async function operandsAt(
   index: number,
   cursor: CursorContext,
-  cluster: Cluster,
-): Promise<Candidates> {
+  cluster: ClusterLists,
+): Promise<Completions> {
   const all = cursor.command.registeredArguments;
   const last = all.at(-1);
   const argument = all[index] ?? (last?.variadic === true ? last : undefined);
   if (argument === undefined) return fixedCandidates([]);
   if (argument.argChoices !== undefined) return fixedCandidates(argument.argChoices);
-  const sources = operandSources[verbPath(cursor.command)] ?? [];
+  const sources = operandCompletionSources[verbPath(cursor.command)] ?? [];
   const { list, files } = await collect(sources[index] ?? sources.at(-1) ?? [], cursor, cluster);
   return { list: list.filter(({ value }) => !cursor.operands.includes(value)), files };
 }
 
 async function collect(
-  sources: readonly Source[],
+  sources: readonly CompletionSource[],
   cursor: CursorContext,
-  cluster: Cluster,
-): Promise<Candidates> {
+  cluster: ClusterLists,
+): Promise<Completions> {
   const kinds = sources.filter((source) => typeof source === 'string');
   const queries = sources.filter((source) => typeof source === 'function');
-  let list: Candidate[] = [];
+  let list: Completion[] = [];
   try {
     list = (await Promise.all(queries.map((source) => source(cluster, cursor)))).flat();
   } catch {
@@ -115,6 +121,6 @@ async function collect(
   return { list, files: kinds[0] ?? null };
 }
 
-function fixedCandidates(values: readonly string[]): Candidates {
+function fixedCandidates(values: readonly string[]): Completions {
   return { list: values.map((value) => ({ value, about: '' })), files: null };
 }

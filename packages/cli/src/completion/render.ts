@@ -4,17 +4,17 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { unitTypes } from '@muster/core';
 import type { CursorContext } from './cursor-context.ts';
-import type { Candidates } from './find-candidates.ts';
+import type { Completions } from './find-candidates.ts';
 import { quoteForShell } from './shell-line.ts';
 import type { ShellLine } from './shell-line.ts';
-import type { Candidate } from './sources.ts';
+import type { Completion } from './sources.ts';
 
 /**
  * Returns the completions for bash, one on each line. Each replaces the part of the word after the
  * last break character.
  */
-export function renderBash(
-  { list, files }: Candidates,
+export function bashCompletions(
+  { list, files }: Completions,
   { before, typed }: CursorContext,
   { kept, quote }: ShellLine,
 ): string[] {
@@ -27,14 +27,14 @@ export function renderBash(
  * Returns the completions for zsh: the word, a tab and its description. The first line says which
  * files zsh adds: `-` for none, `*` for all, or a list of file extensions.
  */
-export function renderZsh({ list, files }: Candidates, { before }: CursorContext): string[] {
+export function zshCompletions({ list, files }: Completions, { before }: CursorContext): string[] {
   const kind = { file: '*', 'unit file': unitTypes.join(' ') };
   return [files === null ? '-' : kind[files], ...list.map((each) => lineOf(before, each))];
 }
 
 /** Returns the completions for fish: the word, a tab and its description. */
-export function renderFish(
-  { list, files }: Candidates,
+export function fishCompletions(
+  { list, files }: Completions,
   { before, typed }: CursorContext,
 ): string[] {
   const found = filesLike(typed, files);
@@ -42,12 +42,12 @@ export function renderFish(
   return all.map((each) => lineOf(before, each));
 }
 
-function lineOf(before: string, { value, about }: Candidate): string {
+function lineOf(before: string, { value, about }: Completion): string {
   return `${before}${value}\t${about.replace(/\s+/g, ' ')}`;
 }
 
 /** Returns the paths that begin with the typed text. Directories end with a slash. */
-function filesLike(typed: string, kind: Candidates['files']): string[] {
+function filesLike(typed: string, kind: Completions['files']): string[] {
   if (kind === null) return [];
   const slash = typed.lastIndexOf('/') + 1;
   const [directory, begin] = [typed.slice(0, slash), typed.slice(slash)];

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { quoteForShell, readShellLine } from './shell-line.ts';
+import { parseShellLine, quoteForShell } from './shell-line.ts';
 
 const breaks = ' \t\n"\'@><=;|&(:';
 
@@ -20,7 +20,7 @@ test.each([
   ['m "a b"c', ['m', 'a bc'], 'a b', ''],
   ['m "" x', ['m', '', 'x'], '', ''],
 ])('parses the line %j', (line, words, kept, quote) => {
-  expect(readShellLine(line, breaks)).toEqual({ words, kept, quote });
+  expect(parseShellLine(line, breaks)).toEqual({ words, kept, quote });
 });
 
 test('a quoted word is parsed to the same word, whichever quote is open', () => {
@@ -30,7 +30,7 @@ test('a quoted word is parsed to the same word, whichever quote is open', () => 
       fc.pre(!text.includes('\n') || quote !== '');
       const quoted = quoteForShell(text, quote);
       if (quoted === null) return text.includes("'");
-      return readShellLine(`m ${quote}${quoted}`, breaks).words.at(-1) === text;
+      return parseShellLine(`m ${quote}${quoted}`, breaks).words.at(-1) === text;
     }),
   );
 });

@@ -15,7 +15,7 @@ const prefixes = new Set(['$', '@']);
  * Splits a simple command into words. It expands neither `~` nor variables.
  * @param breaks - the value of COMP_WORDBREAKS: at these characters bash begins a new part
  */
-export function readShellLine(line: string, breaks: string): ShellLine {
+export function parseShellLine(line: string, breaks: string): ShellLine {
   const words: string[] = [];
   let word = '';
   let kept = 0;

@@ -13,7 +13,7 @@ import type {
 } from '@muster/protocol';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';
-import { counted, printable } from '../output/plain-text.ts';
+import { pluralize, printable } from '../output/plain-text.ts';
 import type { CursorContext } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
@@ -28,14 +28,14 @@ const unitStates = (
   'deactivating pending running exited dead auto-restart start-pre stop-sigterm waiting listening elapsed'
 ).split(' ');
 
-export interface Candidate {
+export interface Completion {
   readonly value: string;
   /** A short description; '' for none. */
   readonly about: string;
 }
 
 /** The lists from the API that completion uses. Each is requested at most once. */
-export interface Cluster {
+export interface ClusterLists {
   readonly units: () => Promise<readonly UnitBody[]>;
   readonly states: () => Promise<readonly UnitStateBody[]>;
   readonly machines: () => Promise<readonly MachineBody[]>;
@@ -47,19 +47,19 @@ export interface Cluster {
 }
 
 /** A source of candidates. A string stands for files, which the shell finds itself. */
-export type Source =
+export type CompletionSource =
   | 'file'
   | 'unit file'
   | ((
-      cluster: Cluster,
+      cluster: ClusterLists,
       place: Pick<CursorContext, 'operands' | 'typed'>,
-    ) => Promise<readonly Candidate[]>);
+    ) => Promise<readonly Completion[]>);
 
 /**
  * Maps each option to its completions. The key is the long option, prefixed with the verb if verbs
  * differ. Options that are missing here take free text.
  */
-const valueSources: Readonly<Record<string, Source>> = {
+const valueSources: Readonly<Record<string, CompletionSource>> = {
   '--machine': machines,
   '--project': projects,
   '--as-deployer': projects,
@@ -90,7 +90,10 @@ const valueSources: Readonly<Record<string, Source>> = {
 };
 
 /** Returns the source of candidates for an option's value, or undefined if it is free text. */
-export function valueSourceOf(verb: string, { long = '' }: Option): Source | undefined {
+export function optionCompletionSource(
+  verb: string,
+  { long = '' }: Option,
+): CompletionSource | undefined {
   return valueSources[`${verb} ${long}`] ?? valueSources[long];
 }
 
@@ -98,7 +101,9 @@ export function valueSourceOf(verb: string, { long = '' }: Option): Source | und
  * The sources for the operands of each verb, in order. The last one applies to all further
  * operands.
  */
-export const operandSources: Readonly<Record<string, readonly (readonly Source[])[]>> = {
+export const operandCompletionSources: Readonly<
+  Record<string, readonly (readonly CompletionSource[])[]>
+> = {
   submit: [['unit file']],
   load: [['unit file', instances, units(isIdle)]],
   start: [['unit file', instances, stoppedUnits]],
@@ -161,11 +166,11 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   verify: [['unit file']],
 };
 
-async function logins(): Promise<readonly Candidate[]> {
+async function logins(): Promise<readonly Completion[]> {
   return clusterNames(process.env).map((value) => ({ value, about: '' }));
 }
 
-function units(isWanted: (unit: UnitBody) => boolean): Source {
+function units(isWanted: (unit: UnitBody) => boolean): CompletionSource {
   return async (cluster) => (await cluster.units()).filter(isWanted).map(unitCandidate);
 }
 
@@ -179,7 +184,7 @@ function isPlaced({ machines: places }: UnitBody): boolean {
 }
 
 /** Returns the units that `start` can change. These include launched units that are down. */
-async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
+async function stoppedUnits(cluster: ClusterLists): Promise<readonly Completion[]> {
   const [all, states] = await Promise.all([cluster.units(), cluster.states()]);
   const down = new Set(states.filter(isDown).map(({ unit }) => unit));
   const isStopped = (unit: UnitBody): boolean =>
@@ -188,7 +193,7 @@ async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
 }
 
 /** Returns the names of templates up to the `@`, so that the user can add an instance. */
-async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
+async function instances(cluster: ClusterLists): Promise<readonly Completion[]> {
   const templates = (await cluster.units()).filter(({ name }) => parseUnitName(name).isTemplate);
   return templates.map(({ name }) => ({
     value: name.slice(0, name.indexOf('@') + 1),
@@ -196,26 +201,26 @@ async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
   }));
 }
 
-function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Candidate {
+function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Completion {
   if (parseUnitName(name).isTemplate) return { value: name, about: 'template' };
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
 }
 
-async function updateGroups(cluster: Cluster): Promise<readonly Candidate[]> {
+async function updateGroups(cluster: ClusterLists): Promise<readonly Completion[]> {
   return (await cluster.updates()).groups.map(({ name, paused }) => ({
     value: name,
     about: paused === null ? 'on' : 'paused',
   }));
 }
 
-async function credentials(cluster: Cluster): Promise<readonly Candidate[]> {
+async function credentials(cluster: ClusterLists): Promise<readonly Completion[]> {
   return (await cluster.credentials()).credentials.map(({ name, units: users }) => ({
     value: name,
-    about: counted(users.length, 'unit'),
+    about: pluralize(users.length, 'unit'),
   }));
 }
 
-async function projects(cluster: Cluster): Promise<readonly Candidate[]> {
+async function projects(cluster: ClusterLists): Promise<readonly Completion[]> {
   return (await cluster.projects()).projects.map(({ project, number, state }) => ({
     value: project,
     about: `revision ${number}, ${state}`,
@@ -223,16 +228,16 @@ async function projects(cluster: Cluster): Promise<readonly Candidate[]> {
 }
 
 async function revisions(
-  cluster: Cluster,
+  cluster: ClusterLists,
   { operands: [project = ''] }: Pick<CursorContext, 'operands'>,
-): Promise<readonly Candidate[]> {
+): Promise<readonly Completion[]> {
   return (await cluster.revisions(project)).revisions.map(({ number, state, subject }) => ({
     value: String(number),
     about: subject === null ? state : `${state}, ${printable(subject)}`,
   }));
 }
 
-function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {
+function machinesThat(isWanted: (machine: MachineBody) => boolean): CompletionSource {
   return (cluster, place) =>
     machines(
       { ...cluster, machines: async () => (await cluster.machines()).filter(isWanted) },
@@ -245,9 +250,9 @@ function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {
  * something, addresses and ids are offered as well.
  */
 async function machines(
-  cluster: Cluster,
+  cluster: ClusterLists,
   { typed }: Pick<CursorContext, 'typed'>,
-): Promise<readonly Candidate[]> {
+): Promise<readonly Completion[]> {
   const all = await cluster.machines();
   return all.flatMap(({ id, hostname, address }) => {
     const isUnique = all.filter((other) => other.hostname === hostname).length === 1;
@@ -260,14 +265,14 @@ async function machines(
   });
 }
 
-function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): Source {
+function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): CompletionSource {
   return async (cluster) =>
     (await cluster.absent())
       .filter(isWanted)
-      .map(({ id, units }) => ({ value: id, about: `absent, ${counted(units, 'unit')}` }));
+      .map(({ id, units }) => ({ value: id, about: `absent, ${pluralize(units, 'unit')}` }));
 }
 
-function metadataKeys(ending: string): Source {
+function metadataKeys(ending: string): CompletionSource {
   return async (cluster, { operands: [named = ''] }) => {
     const machine = (await cluster.machines()).find((each) => matchesMachine(each, named));
     const metadata = Object.entries(machine?.metadata ?? {});
@@ -278,17 +283,17 @@ function metadataKeys(ending: string): Source {
 }
 
 /** Returns the metadata of all machines as `key=value`. */
-async function metadataPairs(cluster: Cluster): Promise<readonly Candidate[]> {
+async function metadataPairs(cluster: ClusterLists): Promise<readonly Completion[]> {
   const all = (await cluster.machines()).flatMap(({ metadata }) => Object.entries(metadata));
   const pairs = new Set(all.map(([key, value]) => `${key}=${value}`));
   return [...pairs].sort().map((value) => ({ value, about: '' }));
 }
 
-function words(values: readonly string[]): Source {
+function words(values: readonly string[]): CompletionSource {
   return async () => values.map((value) => ({ value, about: '' }));
 }
 
-async function keptUnits(cluster: Cluster): Promise<readonly Candidate[]> {
+async function keptUnits(cluster: ClusterLists): Promise<readonly Completion[]> {
   const kept = (await cluster.states()).filter((state) => state.kept !== undefined);
   return [...new Set(kept.map(({ unit }) => unit))].map((value) => ({ value, about: '' }));
 }

@@ -1,29 +1,29 @@
 import { ApiError, UnreachableError } from '@muster/client';
-import { exitStatus, OperationError, UnitStatusError } from '../args/errors.ts';
+import { exitStatus, ExitStatusError, OperationError } from '../args/errors.ts';
 import type { Context } from './context.ts';
 
 /**
  * Fails if musterd responded from its cache because etcd is unreachable. A command calls this last,
  * after it has printed the stale data.
- * @throws {UnitStatusError} with the time of etcd's last response
+ * @throws {ExitStatusError} with the time of etcd's last response
  */
-export function assertCurrent({ programName, connect }: Context): void {
+export function assertNotStale({ programName, connect }: Context): void {
   const since = connect().takeSilence();
   if (since === null) return;
   const status = programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
   const time = new Date(since).toISOString();
-  throw new UnitStatusError(status, `etcd does not answer: this is what was known at ${time}`);
+  throw new ExitStatusError(status, `etcd does not answer: this is what was known at ${time}`);
 }
 
 /** Rethrows an error, and turns "no such path" into the advice to upgrade musterd. */
-export function explainOldVersion(error: unknown): never {
+export function throwUpgradeHint(error: unknown): never {
   const isOld = error instanceof ApiError && error.code === 'no-such-path';
   if (!isOld) throw error;
   throw new OperationError('the musterd that answers here is too old for this: upgrade it first');
 }
 
 /** Checks for an error that means musterd, etcd or a machine is unreachable. A retry may work. */
-export function isUnavailable(error: unknown): error is ApiError | UnreachableError {
+export function isUnavailableError(error: unknown): error is ApiError | UnreachableError {
   if (error instanceof UnreachableError) return true;
   return error instanceof ApiError && (error.status === 502 || error.status === 503);
 }

@@ -5,10 +5,10 @@ import type { ApiClient, ApiClientOptions, Target } from '@muster/client';
 import { fingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import type { ConnectOptions, Context } from './context.ts';
-import { chooseEndpoint, machineSocket, readTls } from './endpoint-option.ts';
+import { chooseEndpoint, localApiSocket, readTlsFiles } from './endpoint-option.ts';
 import type { EndpointOptions } from './endpoint-option.ts';
-import { hostNameReader, wantsHostNames } from './host-names.ts';
-import { loginTarget } from './login-target.ts';
+import { hostNameRefresher, wantsHostNames } from './host-names.ts';
+import { apiTargetOfLogin } from './login-target.ts';
 import { readLogin, selectedCluster } from './logins.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
@@ -42,7 +42,7 @@ export function createContext(
   const open = (options: GlobalOptions): ApiClient => {
     // Host names are fetched after the first response, so that an outage costs only one timeout.
     const readNames =
-      showsHostNames && options.isUnattended !== true ? hostNameReader() : undefined;
+      showsHostNames && options.isUnattended !== true ? hostNameRefresher() : undefined;
     if (options.tunnel === undefined)
       return createApiClient(clientOptions(options, given), readNames);
     const tunnel = openTunnel(options.tunnel, options);
@@ -67,7 +67,7 @@ function clientOptions(
   given: Omit<Context, 'connect' | 'close'>,
 ): ApiClientOptions {
   const { terminal, environment } = given;
-  const target = chooseTarget(options, given);
+  const target = chooseApiTarget(options, given);
   return {
     ...target,
     user: userName(environment),
@@ -106,7 +106,7 @@ function userName(environment: Context['environment']): string {
  * MUSTER_ENDPOINT, this machine's socket if accessible, the selected cluster, the user's musterd.
  * @param options - with --cluster, `endpoint` must come from the command line only
  */
-export function chooseTarget(
+function chooseApiTarget(
   options: EndpointOptions,
   context: Pick<Context, 'environment' | 'programName' | 'terminal'>,
 ): Target & Pick<ApiClientOptions, 'fallback'> {
@@ -114,21 +114,21 @@ export function chooseTarget(
   const { cluster, endpoint, tunnel } = options;
   if (cluster !== undefined) {
     if (tunnel === undefined)
-      return loginTarget(readLogin(cluster, environment), terminal, endpoint);
+      return apiTargetOfLogin(readLogin(cluster, environment), terminal, endpoint);
     throw new UsageError('--cluster and --tunnel are two ways to a cluster: use one of them');
   }
-  const tls = readTls(options);
+  const tls = readTlsFiles(options);
   const direct = { endpoint: chooseEndpoint(options, context), ...(tls === null ? {} : { tls }) };
   if (tunnel !== undefined || programName === 'fleetctl') return direct;
-  if (endpoint === undefined && machineSocket() === null) {
+  if (endpoint === undefined && localApiSocket() === null) {
     const selected = selectedCluster(environment);
-    if (selected !== null) return loginTarget(readLogin(selected, environment), terminal);
+    if (selected !== null) return apiTargetOfLogin(readLogin(selected, environment), terminal);
   }
   const fallback = (fingerprint: string): Target | null => {
     const selected = selectedCluster(environment);
     if (selected === null) return null;
     const login = readLogin(selected, environment);
-    return fingerprintOf(login.tls.ca) === fingerprint ? loginTarget(login, terminal) : null;
+    return fingerprintOf(login.tls.ca) === fingerprint ? apiTargetOfLogin(login, terminal) : null;
   };
   return { ...direct, fallback };
 }

@@ -2,12 +2,12 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
 import { decodeLeniently } from '@muster/core';
-import type { Context } from './context.ts';
 import { UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import type { Destination } from './ssh-arguments.ts';
+import { readLimited } from '../args/read-file.ts';
+import type { Context } from './context.ts';
+import type { SshDestination } from './ssh-arguments.ts';
 
 /** The options about the API that every verb accepts. They may stand before or after the verb. */
 export interface EndpointOptions {
@@ -22,7 +22,7 @@ export interface EndpointOptions {
   readonly etcdCertfile?: string;
   readonly etcdKeyfile?: string;
   /** If present, the endpoint is on this remote host. */
-  readonly tunnel?: Destination;
+  readonly tunnel?: SshDestination;
 }
 
 const defaultEndpoint = 'unix:/run/muster/muster.sock';
@@ -59,7 +59,7 @@ export function chooseEndpoint(
 }
 
 /** Reads the certificates. Returns null if no option names any. @throws {UsageError} */
-export function readTls(options: EndpointOptions): ClientTls | null {
+export function readTlsFiles(options: EndpointOptions): ClientTls | null {
   const ca = options.caFile ?? options.etcdCafile;
   const cert = options.certFile ?? options.etcdCertfile;
   const key = options.keyFile ?? options.etcdKeyfile;
@@ -75,7 +75,7 @@ export function readTls(options: EndpointOptions): ClientTls | null {
 }
 
 /** Returns the socket of the system's musterd that gives this user the most rights, or null. */
-export function machineSocket(): string | null {
+export function localApiSocket(): string | null {
   return [defaultEndpoint, readEndpoint].find(mayUse) ?? null;
 }
 
@@ -91,7 +91,7 @@ function mayUse(endpoint: string): boolean {
 /** Returns a socket of the system's musterd, or of the user's own if only that one can be used. */
 function findSocket(environment: Context['environment']): string {
   const runtimeDir = environment['XDG_RUNTIME_DIR'];
-  const system = machineSocket();
+  const system = localApiSocket();
   if (runtimeDir === undefined || system !== null) return system ?? defaultEndpoint;
   const own = `unix:${path.join(runtimeDir, 'muster', 'muster.sock')}`;
   return socketExists(own) ? own : defaultEndpoint;

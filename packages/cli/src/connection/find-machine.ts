@@ -2,18 +2,18 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, MachineNamesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { collect } from '../args/option-values.ts';
+import { collectValues } from '../args/option-values.ts';
 
 type KnownMachine = MachineNamesBody['machines'][number];
 type NamedMachine = Pick<KnownMachine, 'id' | 'names'>;
 type PresentMachine = Pick<MachineBody, 'id' | 'hostname' | 'address'>;
 
 /** The help text for the ways to name a machine. */
-export const machineWords = 'host name, address, or the beginning of the id';
+export const machineArgHelp = 'host name, address, or the beginning of the id';
 
 /** Adds the option --machine, which can be repeated. */
-export function withMachines(command: Command, description: string): Command {
-  return command.option('--machine <machine>', `${description}: ${machineWords}`, collect);
+export function withMachineOption(command: Command, description: string): Command {
+  return command.option('--machine <machine>', `${description}: ${machineArgHelp}`, collectValues);
 }
 
 /**
@@ -50,7 +50,7 @@ export async function findMachines(
  * here, so that a name shared by a present and an absent machine is rejected as ambiguous.
  * @throws {OperationError} if no machine or more than one matches a text
  */
-export async function findAbsent(
+export async function findAbsentMachines(
   client: ApiClient,
   texts: readonly string[],
 ): Promise<readonly string[]> {
@@ -67,7 +67,7 @@ export async function machinesNamed(
 }
 
 /** Returns a function that gives the host name of a machine, or its id if it is not present. */
-export async function readHostnames(client: ApiClient): Promise<(id: string) => string> {
+export async function hostnameResolver(client: ApiClient): Promise<(id: string) => string> {
   const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
   return (id) => hostnames.get(id) ?? id;
 }

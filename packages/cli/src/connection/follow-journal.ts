@@ -2,9 +2,9 @@ import { UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
 import { realTimer } from '@muster/core';
 import type { Terminal } from '../output/terminal.ts';
-import { isUnavailable } from './api-errors.ts';
+import { isUnavailableError } from './api-errors.ts';
 
-export interface FollowPlan {
+interface FollowJournalOptions {
   readonly unit: string;
   /** If `machine` is set, only the journal of that machine is shown, even if the unit moves. */
   readonly query: JournalOptions;
@@ -32,7 +32,7 @@ type Ended =
 export async function followJournal(
   client: ApiClient,
   terminal: Terminal,
-  plan: FollowPlan,
+  plan: FollowJournalOptions,
 ): Promise<void> {
   const { unit, query, signal } = plan;
   const isFixed = query.machine !== undefined;
@@ -56,7 +56,7 @@ export async function followJournal(
       holder = ended.to;
       continue;
     }
-    if (completeUntil === null || !isUnavailable(ended.why)) throw ended.why;
+    if (completeUntil === null || !isUnavailableError(ended.why)) throw ended.why;
     if (!isOutageReported) terminal.printError(`-- ${ended.why.message}; trying again --`);
     isOutageReported = true;
     await realTimer.sleep(retryMs, signal);
@@ -77,7 +77,7 @@ function sinceGap(completeUntil: number | null): Pick<JournalOptions, 'lines' | 
 async function showUntilEnd(
   client: ApiClient,
   terminal: Terminal,
-  { unit, query, signal }: FollowPlan,
+  { unit, query, signal }: FollowJournalOptions,
   isFixed: boolean,
 ): Promise<Ended> {
   const controller = new AbortController();

@@ -1,7 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import { machineNames } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { labelMachinesBy } from '../output/machine-label.ts';
+import { setMachineHostNames } from '../output/machine-label.ts';
 import type { Context } from './context.ts';
 
 /** The timeout for fetching host names. It is short, because they are only cosmetic. */
@@ -27,14 +27,14 @@ export function wantsHostNames(
 }
 
 /** Returns a function that refreshes the cached host names when stale. It never rejects. */
-export function hostNameReader(): (client: ApiClient) => Promise<void> {
+export function hostNameRefresher(): (client: ApiClient) => Promise<void> {
   let readAt = Number.NEGATIVE_INFINITY;
   let reading = Promise.resolve();
   const read = async (client: ApiClient): Promise<void> => {
     const known = await client.machineNames(AbortSignal.timeout(limitMs));
     // An older musterd lacks this endpoint, so fall back to the list of present machines.
     const machines = known?.machines.filter(({ state }) => state !== 'former');
-    labelMachinesBy(machineNames(machines ?? (await client.machines())));
+    setMachineHostNames(machineNames(machines ?? (await client.machines())));
   };
   return (client) => {
     if (performance.now() - readAt < freshForMs) return reading;

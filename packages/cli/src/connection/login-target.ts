@@ -2,10 +2,10 @@ import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { Target } from '@muster/client';
 import { expiryOf, isImprovement, isRenewalDue, serverName } from '@muster/trust';
-import { fileProblem } from '../args/file-problem.ts';
 import { OperationError } from '../args/errors.ts';
+import { fileProblem } from '../args/file-problem.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { replaceFile, writeUrls } from './logins.ts';
+import { writeFileAtomically, writeUrlFile } from './logins.ts';
 import type { Login } from './logins.ts';
 
 const renewalMs = 3000;
@@ -16,9 +16,9 @@ const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"'
  * updated and the certificate is renewed if it is due. Neither can fail the command.
  * @param endpoint - replaces the servers of the login
  */
-export function loginTarget(login: Login, terminal: Terminal, endpoint?: string): Target {
+export function apiTargetOfLogin(login: Login, terminal: Terminal, endpoint?: string): Target {
   const { directory, tls } = login;
-  assertNotExpired(login);
+  assertLoginNotExpired(login);
   const target = {
     endpoint: endpoint ?? [...login.addresses, ...login.servers].join(','),
     tls: { ...tls, servername: serverName },
@@ -34,7 +34,7 @@ export function loginTarget(login: Login, terminal: Terminal, endpoint?: string)
       .renewCertificate()
       .then(({ cert }) => {
         const isBetter = isImprovement(cert, tls.cert, Date.now());
-        return isBetter ? replaceFile(path.join(directory, 'cert.pem'), cert) : undefined;
+        return isBetter ? writeFileAtomically(path.join(directory, 'cert.pem'), cert) : undefined;
       })
       .catch((error: unknown) => {
         terminal.printError(`warning: the certificate was not renewed: ${fileProblem(error).text}`);
@@ -44,7 +44,7 @@ export function loginTarget(login: Login, terminal: Terminal, endpoint?: string)
 }
 
 /** @throws {OperationError} */
-export function assertNotExpired({ directory, tls }: Login): void {
+export function assertLoginNotExpired({ directory, tls }: Login): void {
   if (expiryOf(tls.cert) >= Date.now()) return;
   throw new OperationError(
     `the certificate in ${directory} has expired: log in again with a new token`,
@@ -53,7 +53,7 @@ export function assertNotExpired({ directory, tls }: Login): void {
 
 function saveServers({ directory, servers }: Login, urls: readonly string[]): void {
   try {
-    if (urls.join() !== servers.join()) writeUrls(path.join(directory, 'servers'), urls);
+    if (urls.join() !== servers.join()) writeUrlFile(path.join(directory, 'servers'), urls);
   } catch {
     // Ignore write errors: the directory may be read-only, and the old server list still works.
   }

@@ -53,7 +53,7 @@ export function selectedCluster(environment: Environment): string | null {
 }
 
 export function selectCluster(name: string, environment: Environment): void {
-  replaceFile(path.join(configDirectory(environment), 'context'), `${name}\n`);
+  writeFileAtomically(path.join(configDirectory(environment), 'context'), `${name}\n`);
 }
 
 /** @param cluster - a name, or a directory if it has a slash @throws {UsageError} */
@@ -88,7 +88,7 @@ export function readLogin(cluster: string, environment: Environment): Login {
 }
 
 /** Checks whether the directory already holds keys or certificates of another cluster. */
-export function isTaken(directory: string, fingerprint: string): boolean {
+export function holdsOtherLogin(directory: string, fingerprint: string): boolean {
   try {
     return fingerprintOf(readLimited(path.join(directory, 'ca.pem')).toString()) !== fingerprint;
   } catch {
@@ -102,28 +102,28 @@ export function writeLogin(
   { ca, cert, servers }: Credentials,
   { key, urls }: { readonly key: string; readonly urls: readonly string[] },
 ): void {
-  replaceFile(path.join(directory, 'ca.pem'), ca);
-  writeAddresses(directory, { servers, urls });
-  replaceFile(path.join(directory, 'key.pem'), key, 0o600);
-  replaceFile(path.join(directory, 'cert.pem'), cert);
+  writeFileAtomically(path.join(directory, 'ca.pem'), ca);
+  writeLoginAddresses(directory, { servers, urls });
+  writeFileAtomically(path.join(directory, 'key.pem'), key, 0o600);
+  writeFileAtomically(path.join(directory, 'cert.pem'), cert);
 }
 
 /** Stores the cluster's `servers`, and separately those of the user's `urls` that differ. */
-export function writeAddresses(
+export function writeLoginAddresses(
   directory: string,
   { servers, urls }: { readonly servers: readonly string[]; readonly urls: readonly string[] },
 ): void {
   const addresses = urls.filter((url) => !servers.includes(url));
-  writeUrls(path.join(directory, 'servers'), servers);
-  writeUrls(path.join(directory, 'addresses'), addresses);
+  writeUrlFile(path.join(directory, 'servers'), servers);
+  writeUrlFile(path.join(directory, 'addresses'), addresses);
 }
 
-export function writeUrls(file: string, urls: readonly string[]): void {
-  replaceFile(file, urls.map((url) => `${url}\n`).join(''));
+export function writeUrlFile(file: string, urls: readonly string[]): void {
+  writeFileAtomically(file, urls.map((url) => `${url}\n`).join(''));
 }
 
 /** Writes a file atomically, so that readers never see a part of it. @throws {OperationError} */
-export function replaceFile(file: string, text: string, mode = 0o644): void {
+export function writeFileAtomically(file: string, text: string, mode = 0o644): void {
   const temporary = `${file}.${process.pid}-${Date.now()}`;
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });

@@ -1,9 +1,9 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { SetupMessage, SetupRequest } from '@muster/core';
 import type { Command } from 'commander';
-import { exitStatus, OperationError, UnitStatusError, UsageError } from '../args/errors.ts';
+import type { SetupMessage, SetupRequest } from '@muster/core';
+import { exitStatus, ExitStatusError, OperationError, UsageError } from '../args/errors.ts';
 import { confirm } from '../output/confirm.ts';
 import type { Context } from './context.ts';
 
@@ -23,7 +23,7 @@ export async function runSetup(
     else if (type === 'step' && options.debug === true) terminal.printError(`DEBUG ${text}`);
     else if (type === 'step') terminal.progress(text);
     else if (type === 'ask') await confirm(terminal, options, text).then(() => child.send('yes'));
-    else throw new UnitStatusError(exitStatus[type], text);
+    else throw new ExitStatusError(exitStatus[type], text);
   };
   try {
     await new Promise<void>((resolve, reject) => {

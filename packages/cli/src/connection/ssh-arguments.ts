@@ -1,13 +1,13 @@
 import { isIPv6 } from 'node:net';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
+import { parseBooleanOption } from '../args/normalize-arguments.ts';
 import { parseSeconds } from '../args/option-values.ts';
-import { readSwitch } from '../args/read-arguments.ts';
 
 /** The options about ssh that every verb accepts. If one is absent, ssh_config(5) decides. */
 export interface SshOptions {
   /** The host through which all connections go. */
-  readonly tunnel?: Destination;
+  readonly tunnel?: SshDestination;
   readonly sshUsername?: string;
   /** The connection timeout of ssh, in seconds. */
   readonly sshTimeout?: number;
@@ -18,7 +18,7 @@ export interface SshOptions {
 }
 
 /** A host to which ssh logs in. */
-export interface Destination {
+export interface SshDestination {
   /** The text from the command line. */
   readonly shown: string;
   readonly host: string;
@@ -31,7 +31,7 @@ export interface Destination {
 export function addSshOptions(program: Command): void {
   const options = [
     new Option('--tunnel <host>', 'reach the API and the machines through this [user@]host[:port]')
-      .argParser(parseDestination)
+      .argParser(parseSshDestination)
       .env('MUSTER_TUNNEL'),
     new Option('--ssh-username <name>', 'log in as this user').env('MUSTER_SSH_USERNAME'),
     new Option('--ssh-timeout <seconds>', 'how long a host may take to answer')
@@ -53,7 +53,7 @@ export function addSshOptions(program: Command): void {
  * @param text - `[user@]host[:port]`; an IPv6 address with a port needs brackets
  * @throws {InvalidArgumentError}
  */
-export function parseDestination(text: string): Destination {
+export function parseSshDestination(text: string): SshDestination {
   const [, user = null, place = ''] = /^(?:([^@\s]+)@)?([^@\s]+)$/.exec(text) ?? [];
   if (isIPv6(place)) return { shown: text, host: place, user, port: null };
   const [, address, name, digits] =
@@ -77,16 +77,16 @@ function isPort(port: number): boolean {
 }
 
 /** Returns the arguments for ssh to run a command on a host. Without a command it opens a shell. */
-export function loginArguments(
+export function sshLoginArguments(
   options: SshOptions,
-  { host, port, flags, command }: Login,
+  { host, port, flags, command }: SshLogin,
 ): string[] {
   const proxy =
     options.tunnel === undefined
       ? []
       : ['-o', `ProxyCommand=${proxyCommand(options.tunnel, options)}`];
   return [
-    ...argumentsFor({ port, user: null }, options),
+    ...sshHostArguments({ port, user: null }, options),
     ...flags,
     ...proxy,
     '--',
@@ -95,7 +95,7 @@ export function loginArguments(
   ];
 }
 
-export interface Login {
+interface SshLogin {
   readonly host: string;
   readonly port: number | null;
   /** Options that are passed to ssh unchanged. */
@@ -104,8 +104,8 @@ export interface Login {
 }
 
 /** Returns the options of ssh that apply to one host. ssh does not pass them on to a jump host. */
-export function argumentsFor(
-  { user, port }: Pick<Destination, 'user' | 'port'>,
+export function sshHostArguments(
+  { user, port }: Pick<SshDestination, 'user' | 'port'>,
   options: SshOptions,
 ): string[] {
   const name = user ?? options.sshUsername;
@@ -134,22 +134,22 @@ function hostKeyArguments({ strictHostKeyChecking, knownHostsFile }: SshOptions)
  * Returns the command with which ssh connects through the tunnel. `-J` is not used, because ssh
  * does not pass these options on to a jump host.
  */
-function proxyCommand(tunnel: Destination, options: SshOptions): string {
-  const words = [...argumentsFor(tunnel, options), '-W', '\0', '--', tunnel.host];
+function proxyCommand(tunnel: SshDestination, options: SshOptions): string {
+  const words = [...sshHostArguments(tunnel, options), '-W', '\0', '--', tunnel.host];
   const shown = words.map((word) =>
-    word === '\0' ? "'[%h]:%p'" : quote(word).replaceAll('%', '%%'),
+    word === '\0' ? "'[%h]:%p'" : shellQuote(word).replaceAll('%', '%%'),
   );
   return `ssh ${shown.join(' ')}`;
 }
 
 /** Quotes a word for any shell. */
-export function quote(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w@+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 function parseSwitch(text: string): boolean {
   try {
-    return readSwitch('It', text);
+    return parseBooleanOption('It', text);
   } catch {
     throw new InvalidArgumentError('It must be true or false.');
   }

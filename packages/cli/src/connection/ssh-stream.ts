@@ -11,7 +11,7 @@ const maxKept = 16 * 1024;
  * How long to wait for the end of standard error after ssh has ended. With ControlPersist, some
  * versions of ssh leave a process in the background that keeps it open.
  */
-const stderrLimitMs = 200;
+const stderrWaitMs = 200;
 
 /**
  * A stream over the standard input and output of an ssh process. It ends when ssh ends. If ssh
@@ -60,7 +60,7 @@ export class SshStream extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     clearTimeout(this.#idleTimer);
-    endSsh(this.#child);
+    killSsh(this.#child);
     done(error);
   }
 
@@ -83,7 +83,7 @@ export class SshStream extends Duplex {
   #awaitEnd(child: SshProcess): void {
     let timer: NodeJS.Timeout | undefined;
     child.once('exit', () => {
-      timer = setTimeout(() => child.stderr.destroy(), stderrLimitMs);
+      timer = setTimeout(() => child.stderr.destroy(), stderrWaitMs);
     });
     child.once('close', (status) => {
       clearTimeout(timer);
@@ -126,7 +126,7 @@ export class SshStream extends Duplex {
 /**
  * Kills ssh if it was started. Without a pid, the signal could hit this program's process group.
  */
-export function endSsh(child: SshProcess): void {
+export function killSsh(child: SshProcess): void {
   if (child.pid !== undefined) child.kill();
 }
 

@@ -1,7 +1,7 @@
 import type { Dialer, Endpoint } from '@muster/client';
-import { argumentsFor, quote } from './ssh-arguments.ts';
-import type { Destination, SshOptions } from './ssh-arguments.ts';
-import { endSsh, SshStream } from './ssh-stream.ts';
+import { shellQuote, sshHostArguments } from './ssh-arguments.ts';
+import type { SshDestination, SshOptions } from './ssh-arguments.ts';
+import { killSsh, SshStream } from './ssh-stream.ts';
 import type { SshProcess } from './ssh-stream.ts';
 
 export interface Tunnel {
@@ -16,17 +16,17 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
  * Connects to APIs through an ssh host. Each connection is an ssh process of its own. They all end
  * with this program, even if a signal ends it.
  */
-export function openTunnel(tunnel: Destination, options: SshOptions): Tunnel {
+export function openTunnel(tunnel: SshDestination, options: SshOptions): Tunnel {
   const running = new Set<SshProcess>();
   const kill = (): void => {
-    for (const child of running) endSsh(child);
+    for (const child of running) killSsh(child);
   };
   // node:child_process is loaded on demand, because few commands need it.
   const { spawn } = process.getBuiltinModule('node:child_process');
   const dial = (endpoint: Endpoint): SshStream => {
     // While another connection is open, ssh fails instead of asking for a password again.
     const isUnattended = options.isUnattended === true || running.size > 0;
-    const args = dialArguments(tunnel, { ...options, isUnattended }, endpoint);
+    const args = sshTunnelArguments(tunnel, { ...options, isUnattended }, endpoint);
     const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'pipe'] });
     running.add(child);
     child.once('close', () => running.delete(child));
@@ -41,14 +41,14 @@ export function openTunnel(tunnel: Destination, options: SshOptions): Tunnel {
 }
 
 /** Returns the arguments for ssh to connect its standard input and output with an endpoint. */
-export function dialArguments(
-  tunnel: Destination,
+export function sshTunnelArguments(
+  tunnel: SshDestination,
   options: SshOptions,
   endpoint: Endpoint,
 ): string[] {
-  const common = ['-T', ...argumentsFor(tunnel, options)];
+  const common = ['-T', ...sshHostArguments(tunnel, options)];
   if (endpoint.type === 'unix') {
-    const command = `sh -c ${quote(forwardScript)} sh ${quote(endpoint.socketPath)}`;
+    const command = `sh -c ${shellQuote(forwardScript)} sh ${shellQuote(endpoint.socketPath)}`;
     return [...common, '-o', 'ClearAllForwardings=yes', '--', tunnel.host, command];
   }
   const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host;

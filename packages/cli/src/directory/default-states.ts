@@ -14,7 +14,9 @@ type NamedFile = UnitFile & { readonly name: string };
  * Returns a function that gives the desired state of a unit that muster.yaml does not mention:
  * `loaded` if a timer, socket or path starts it, `inactive` for a template, and else `launched`.
  */
-export function defaultStates(units: readonly NamedFile[]): (unit: NamedFile) => DesiredState {
+export function defaultDesiredStates(
+  units: readonly NamedFile[],
+): (unit: NamedFile) => DesiredState {
   const names = new Set(units.map(({ name }) => name));
   const triggered = new Set(
     units

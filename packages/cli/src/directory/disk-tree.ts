@@ -2,15 +2,15 @@ import { existsSync, opendirSync, readlinkSync, realpathSync, statSync } from 'n
 import type { Dirent, Stats } from 'node:fs';
 import path from 'node:path';
 import { readLimited } from '../args/read-file.ts';
-import { maxEntries } from './file-tree.ts';
-import type { FileTree, TreeEntry } from './file-tree.ts';
+import { maxDirectoryEntries } from './file-tree.ts';
+import type { DirectoryEntry, FileTree } from './file-tree.ts';
 
 /** Reads from the local disk. Links may point into `directories` and their git repositories. */
 export function diskTree(directories: readonly string[]): FileTree {
   const real = directories
     .filter((each) => existsSync(each))
     .map((each) => realpathSync.native(each));
-  const roots = real.map((each) => repositoryOf(each) ?? each);
+  const roots = real.map((each) => findRepositoryRoot(each) ?? each);
   return {
     list,
     follow: (link) => {
@@ -19,17 +19,21 @@ export function diskTree(directories: readonly string[]): FileTree {
       if (stats === undefined) return { type: 'missing', name, isOutside: false };
       const target = realpathSync.native(link);
       if (target === '/dev/null') return { type: 'null-device', name, isOutside: false };
-      return { type: typeOf(stats), name, isOutside: !roots.some((root) => isIn(root, target)) };
+      return {
+        type: typeOf(stats),
+        name,
+        isOutside: !roots.some((root) => isUnderRoot(root, target)),
+      };
     },
     read: readLimited,
   };
 }
 
-function list(directory: string): TreeEntry[] {
-  const entries: TreeEntry[] = [];
+function list(directory: string): DirectoryEntry[] {
+  const entries: DirectoryEntry[] = [];
   const open = opendirSync(directory, { bufferSize: 1024 });
   try {
-    while (entries.length <= maxEntries) {
+    while (entries.length <= maxDirectoryEntries) {
       const entry = open.readSync();
       if (entry === null) break;
       entries.push({ name: entry.name, type: entry.isSymbolicLink() ? 'link' : typeOf(entry) });
@@ -46,7 +50,7 @@ function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
 }
 
 /** Finds the root of the git repository around a resolved path, without running git. */
-export function repositoryOf(real: string): string | null {
+export function findRepositoryRoot(real: string): string | null {
   for (let above = real; ; above = path.dirname(above)) {
     if (existsSync(path.join(above, '.git'))) return above;
     if (above === path.dirname(above)) return null;
@@ -54,7 +58,7 @@ export function repositoryOf(real: string): string | null {
 }
 
 /** Checks that a file is below `root`. `.git` is excluded, as its config may hold a password. */
-export function isIn(root: string, file: string): boolean {
+export function isUnderRoot(root: string, file: string): boolean {
   const parts = path.relative(root, file).split(path.sep);
   return parts[0] !== '..' && !parts.includes('.git');
 }

@@ -6,7 +6,7 @@ import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
-import { readDirectories } from './read-directory.ts';
+import { readUnitDirectories } from './read-directory.ts';
 
 const reason = noUserManagerReason();
 const start = '[Service]\nExecStart=/bin/true\n';
@@ -86,7 +86,7 @@ function systemUnits(): Files {
       const layers = [manager.usrDirectory, manager.unitDirectory];
       writeFiles(manager.usrDirectory, { ...systemUnits(), ...lower });
       writeFiles(manager.unitDirectory, upper);
-      const { units } = await readDirectories(layers);
+      const { units } = await readUnitDirectories(layers);
       const names = units.map(({ name }) => name).filter((name) => !parseUnitName(name).isTemplate);
       expect(names).toEqual(expect.arrayContaining(['lists.service', 'web@1.service']));
       const separate = show(names);

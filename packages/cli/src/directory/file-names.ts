@@ -3,9 +3,9 @@ import {
   closestWithin,
   isUnitType,
   parseUnitName,
+  quadletUnitName,
   unitTypes,
   withDefaultSuffix,
-  quadletUnitName,
 } from '@muster/core';
 
 export const settingsFileName = 'muster.yaml';
@@ -19,7 +19,7 @@ export function unitNameOf(argument: string): string {
   const base = path.basename(argument);
   const dot = base.lastIndexOf('.') + 1;
   const type = base.slice(dot).toLowerCase();
-  return fullUnitName(hasType(base) ? `${base.slice(0, dot)}${type}` : base);
+  return fullUnitName(hasUnitType(base) ? `${base.slice(0, dot)}${type}` : base);
 }
 
 /** Returns `web.service` for `web`, `web.service` and `web.container`. */
@@ -27,13 +27,13 @@ export function fullUnitName(name: string): string {
   return quadletUnitName(name) ?? withDefaultSuffix(name);
 }
 
-export function hasType(fileName: string): boolean {
+export function hasUnitType(fileName: string): boolean {
   const name = fileName.toLowerCase();
   return isUnitType(parseUnitName(name).type) || quadletUnitName(name) !== null;
 }
 
 /** Returns the proper name of a unit's file. Unlike `unitNameOf`, it keeps a Quadlet type. */
-export function fileNameOf(name: string): string {
+export function unitFileNameOf(name: string): string {
   return quadletUnitName(name) === null ? unitNameOf(name) : name;
 }
 
@@ -41,10 +41,10 @@ export function fileNameOf(name: string): string {
  * Guesses the name that a misnamed file should have, such as `web.service` for `web.servcie` or
  * `web.service.txt`. Returns null for unrelated names, and for backups such as `web.service~`.
  */
-export function intendedUnitName(fileName: string): string | null {
+export function guessIntendedUnitName(fileName: string): string | null {
   const { stem, type } = parseUnitName(fileName);
-  if (type.toLowerCase() === 'txt' && hasType(stem)) return fileNameOf(stem);
-  if (!/^[a-z ]+$/i.test(type) || hasType(stem)) return null;
+  if (type.toLowerCase() === 'txt' && hasUnitType(stem)) return unitFileNameOf(stem);
+  if (!/^[a-z ]+$/i.test(type) || hasUnitType(stem)) return null;
   const near = closestWithin(type, [...unitTypes, 'container'], 2);
   return near === null ? null : `${stem}.${near}`;
 }

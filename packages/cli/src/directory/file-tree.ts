@@ -1,7 +1,7 @@
 /** The most entries that a directory may have, including files that are not unit files. */
-export const maxEntries = 500_000;
+export const maxDirectoryEntries = 500_000;
 
-export interface TreeEntry {
+export interface DirectoryEntry {
   readonly name: string;
   readonly type: 'file' | 'directory' | 'link' | 'other';
 }
@@ -21,8 +21,8 @@ export interface LinkTarget {
  * links. A method that fails throws an error whose message says why.
  */
 export interface FileTree {
-  /** Lists a directory. The list may be cut off once it is longer than `maxEntries`. */
-  list(directory: string): readonly TreeEntry[];
+  /** Lists a directory. The list may be cut off once it is longer than `maxDirectoryEntries`. */
+  list(directory: string): readonly DirectoryEntry[];
   follow(link: string): LinkTarget;
   /** Reads a file, and throws if it is larger than `maxBytes`. */
   read(file: string, maxBytes: number): Uint8Array;

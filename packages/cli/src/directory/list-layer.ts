@@ -1,19 +1,19 @@
 import { join } from 'node:path';
-import { isUnitType, templateOf, quadletTypeOf, unsupportedQuadlet } from '@muster/core';
+import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadlet } from '@muster/core';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
   compareNames,
-  hasType,
-  intendedUnitName,
+  guessIntendedUnitName,
+  hasUnitType,
   settingsFileName,
   unitNameOf,
 } from './file-names.ts';
-import { maxEntries } from './file-tree.ts';
-import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
-import type { Report } from './problems.ts';
-import { readText, unreadable } from './read-text.ts';
-import { unitsBelow } from './units-below.ts';
-import { isPartName } from './quadlet-files.ts';
+import { maxDirectoryEntries } from './file-tree.ts';
+import type { DirectoryEntry, FileTree, LinkTarget } from './file-tree.ts';
+import type { OnProblem } from './problems.ts';
+import { isVolumeOrNetwork } from './quadlet-files.ts';
+import { readTextOrReport, unreadableFileProblem } from './read-text.ts';
+import { subdirectoryHint } from './subdirectory-hint.ts';
 
 export interface LayerFile {
   readonly path: string;
@@ -25,7 +25,7 @@ export interface LayerFile {
 }
 
 /** The unit files of one directory. Several directories are stacked, and later ones override. */
-export interface Layer {
+export interface DirectoryLayer {
   readonly path: string;
   /** The unit files by unit name. Quadlet volumes and networks are keyed by file name. */
   readonly units: ReadonlyMap<string, LayerFile>;
@@ -41,17 +41,17 @@ interface DropInDirectory {
   readonly files: ReadonlyMap<string, LayerFile>;
 }
 
-export interface Reading {
+export interface ReadContext {
   readonly tree: FileTree;
-  readonly report: Report;
+  readonly report: OnProblem;
   /** Whether links that leave the repository are followed. They are reported either way. */
   readonly followsAllLinks: boolean;
 }
 
-type Entry = TreeEntry & { readonly path: string };
+type Entry = DirectoryEntry & { readonly path: string };
 
 /** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
-export function listLayer(directory: string, reading: Reading): Layer {
+export function listDirectoryLayer(directory: string, reading: ReadContext): DirectoryLayer {
   const units = new Map<string, LayerFile>();
   const dropIns = new Map<string, DropInDirectory>();
   let settings: string | null = null;
@@ -64,9 +64,9 @@ export function listLayer(directory: string, reading: Reading): Layer {
       if (fileOf(entry, reading).type === 'file') settings = path;
     } else if (unsupported !== null) {
       reading.report({ kind: 'invalid', path, line: null, message: unsupported });
-    } else if (isPartName(name)) {
+    } else if (isVolumeOrNetwork(name)) {
       units.set(name, fileOf(entry, reading));
-    } else if (hasType(name)) {
+    } else if (hasUnitType(name)) {
       const unit = unitNameOf(name);
       const other = units.get(unit);
       if (other !== undefined) {
@@ -76,8 +76,8 @@ export function listLayer(directory: string, reading: Reading): Layer {
       units.set(unit, fileOf(entry, reading));
     } else if (name.endsWith('.d') && entry.type !== 'file') {
       const stem = name.slice(0, -2);
-      if (hasType(stem) || isPartName(stem) || isUnitType(stem)) {
-        const owner = hasType(stem) ? unitNameOf(stem) : stem;
+      if (hasUnitType(stem) || isVolumeOrNetwork(stem) || isUnitType(stem)) {
+        const owner = hasUnitType(stem) ? unitNameOf(stem) : stem;
         const files = listDropIns(entry, reading);
         // Merge the drop-ins, because a unit can have both web.container.d and web.service.d.
         for (const [file, other] of dropIns.get(owner)?.files ?? []) {
@@ -96,14 +96,14 @@ export function listLayer(directory: string, reading: Reading): Layer {
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
   if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
-    const message = `it has no unit file, drop-in or ${settingsFileName}${unitsBelow([directory], reading.tree)}`;
+    const message = `it has no unit file, drop-in or ${settingsFileName}${subdirectoryHint([directory], reading.tree)}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { path: directory, units, dropIns, settings };
 }
 
 /** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
-function isOfOtherProgram({ name, type, path }: Entry, { tree }: Reading): boolean {
+function isOfOtherProgram({ name, type, path }: Entry, { tree }: ReadContext): boolean {
   if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
@@ -119,7 +119,7 @@ function isOfOtherProgram({ name, type, path }: Entry, { tree }: Reading): boole
   }
 }
 
-function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile> {
+function listDropIns(directory: Entry, reading: ReadContext): Map<string, LayerFile> {
   const files = new Map<string, LayerFile>();
   const target = resolve(directory, reading);
   if (target === null) return files;
@@ -139,12 +139,12 @@ function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile>
 }
 
 /** Reports a misnamed file. Silently ignoring it would look as if its unit had been removed. */
-function checkOtherFile(entry: Entry, reading: Reading): void {
+function checkOtherFile(entry: Entry, reading: ReadContext): void {
   const { name, type } = entry;
-  const intended = type === 'directory' ? null : intendedUnitName(name);
+  const intended = type === 'directory' ? null : guessIntendedUnitName(name);
   if (/^muster\.ya?ml(?:\.txt)?$/i.test(name)) {
     reportUnused(entry, `it is not read: rename it to ${settingsFileName}`, reading);
-  } else if (hasType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
+  } else if (hasUnitType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
     const advice = 'name the units in Wants=, Requires= or Upholds=';
     reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
   } else if (intended !== null) {
@@ -155,9 +155,9 @@ function checkOtherFile(entry: Entry, reading: Reading): void {
   }
 }
 
-function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
+function hasUnitSection({ type, path }: Entry, { tree }: ReadContext): boolean {
   if (type !== 'file') return false;
-  const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readText(tree, path, () => {}) ?? '') ?? [];
+  const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readTextOrReport(tree, path, () => {}) ?? '') ?? [];
   const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
   return (
     ['Unit', 'Install', 'X-Fleet', 'Container'].includes(section) ||
@@ -165,7 +165,7 @@ function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
   );
 }
 
-function fileOf(entry: Entry, reading: Reading): LayerFile {
+function fileOf(entry: Entry, reading: ReadContext): LayerFile {
   const { name, path } = entry;
   const target = resolve(entry, reading);
   if (target === null) return { path, type: 'refused' };
@@ -179,11 +179,11 @@ function fileOf(entry: Entry, reading: Reading): LayerFile {
 /** Checks for a link to the instance's template, which may be missing or in another layer. */
 function isInstanceLink(name: string, target: LinkTarget): boolean {
   const isFileOrMissing = target.type === 'file' || target.type === 'missing';
-  return isFileOrMissing && hasType(name) && target.name === templateOf(name);
+  return isFileOrMissing && hasUnitType(name) && target.name === templateOf(name);
 }
 
 /** Resolves an entry that may be a link. If that fails, it reports why and returns null. */
-function resolve(entry: Entry, reading: Reading): LinkTarget | null {
+function resolve(entry: Entry, reading: ReadContext): LinkTarget | null {
   const { name, type, path } = entry;
   if (type !== 'link') return { type, name, isOutside: false };
   try {
@@ -198,26 +198,27 @@ function resolve(entry: Entry, reading: Reading): LinkTarget | null {
     reading.report({ kind: 'outside', path, line: null, message });
     return reading.followsAllLinks ? target : null;
   } catch (cause) {
-    reading.report(unreadable(path, cause));
+    reading.report(unreadableFileProblem(path, cause));
     return null;
   }
 }
 
 /** Lists a directory in sorted order, without hidden files and Emacs auto-save files. */
-function list(directory: string, { tree, report }: Reading): Entry[] | null {
+function list(directory: string, { tree, report }: ReadContext): Entry[] | null {
   try {
     const entries = tree.list(directory);
-    if (entries.length > maxEntries) throw new Error(`it has more than ${maxEntries} entries`);
+    if (entries.length > maxDirectoryEntries)
+      throw new Error(`it has more than ${maxDirectoryEntries} entries`);
     return entries
       .filter(({ name }) => !/^\.|^#.*#$/.test(name))
       .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
       .sort((a, b) => compareNames(a.name, b.name));
   } catch (cause) {
-    report(unreadable(directory, cause));
+    report(unreadableFileProblem(directory, cause));
     return null;
   }
 }
 
-function reportUnused({ path }: Entry, message: string, { report }: Reading): void {
+function reportUnused({ path }: Entry, message: string, { report }: ReadContext): void {
   report({ kind: 'unused', path, line: null, message });
 }

@@ -1,6 +1,6 @@
 import { groupBy } from '@muster/core';
 import type { UnitOption } from '@muster/core';
-import type { Place } from './problems.ts';
+import type { FileLocation } from './problems.ts';
 
 /** An option with the file and line that it comes from. */
 export interface PlacedOption extends UnitOption {
@@ -24,10 +24,10 @@ export function mergeOptions(files: readonly (readonly PlacedOption[])[]): Place
  * of its option, and the header of a section gives its first option.
  * @param line - from 1; null gives the unit file as a whole
  */
-export function placeOfLine(
+export function locationOfMergedLine(
   unit: { readonly path: string; readonly options: readonly PlacedOption[] },
   line: number | null,
-): Place {
+): FileLocation {
   const option = line === null ? undefined : optionsByLine(unit.options)[Math.max(0, line - 1)];
   return option === undefined
     ? { path: unit.path, line: null }

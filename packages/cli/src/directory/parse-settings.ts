@@ -1,3 +1,4 @@
+import type * as Yaml from 'yaml';
 import {
   aliasTargets,
   checkUnitName,
@@ -9,20 +10,19 @@ import {
   yamlExcess,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import type * as Yaml from 'yaml';
-import { LimitError } from './problems.ts';
-import type { Place, Report } from './problems.ts';
 import { fullUnitName } from './file-names.ts';
+import { LimitError } from './problems.ts';
+import type { FileLocation, OnProblem } from './problems.ts';
 
 /** The settings of one muster.yaml. */
-export interface Settings {
+export interface ProjectSettings {
   readonly project: string | null;
   readonly units: ReadonlyMap<string, UnitSetting>;
 }
 
 /** The entry of one unit in muster.yaml. It sets either a desired state or instances. */
 export interface UnitSetting {
-  readonly place: Place;
+  readonly place: FileLocation;
   readonly desiredState?: DesiredState;
   /** The full names of a template's instances. */
   readonly instances?: readonly string[];
@@ -32,7 +32,11 @@ export interface UnitSetting {
 const maxWords = 150_000;
 
 /** Parses a muster.yaml. Invalid entries are reported and skipped. @throws {LimitError} */
-export function parseSettings(path: string, text: string, report: Report): Settings {
+export function parseProjectSettings(
+  path: string,
+  text: string,
+  report: OnProblem,
+): ProjectSettings {
   // The library is loaded on demand, because it takes a third of the start-up time.
   const yaml = require('yaml') as typeof Yaml;
   const unified = text.replace(/\r\n?/g, '\n');
@@ -44,13 +48,13 @@ export function parseSettings(path: string, text: string, report: Report): Setti
 class SettingsParser {
   readonly #yaml: typeof Yaml;
   readonly #path: string;
-  readonly #report: Report;
+  readonly #report: OnProblem;
   readonly #lines: Yaml.LineCounter;
   readonly #document: Yaml.Document;
   readonly #aliases: ReadonlyMap<unknown, Yaml.Node>;
   #instanceCount = 0;
 
-  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: Report) {
+  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: OnProblem) {
     this.#yaml = yaml;
     this.#path = file.path;
     this.#report = report;
@@ -66,7 +70,7 @@ class SettingsParser {
     this.#aliases = aliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
   }
 
-  parse(): Settings {
+  parse(): ProjectSettings {
     let project: string | null = null;
     let units = new Map<string, UnitSetting>();
     const [error] = this.#document.errors;
@@ -83,7 +87,7 @@ class SettingsParser {
     return { project, units };
   }
 
-  #project(value: unknown, place: Place): string | null {
+  #project(value: unknown, place: FileLocation): string | null {
     const name = this.#text(value) ?? '';
     if (projectNamePattern.test(name)) return name;
     return this.#refuse(
@@ -101,7 +105,7 @@ class SettingsParser {
     return units;
   }
 
-  #unit(name: string, value: unknown, place: Place): UnitSetting | null {
+  #unit(name: string, value: unknown, place: FileLocation): UnitSetting | null {
     const nameProblem = checkUnitName(name);
     if (nameProblem !== null) return this.#refuse(place, `${name}: ${nameProblem}`);
     const text = this.#text(value) ?? '';
@@ -152,13 +156,13 @@ class SettingsParser {
     node: unknown,
     example: string,
     normalize = (key: string) => key,
-  ): Generator<{ key: string; value: unknown; place: Place }> {
+  ): Generator<{ key: string; value: unknown; place: FileLocation }> {
     if (node === null || ['', '~', 'null'].some((nothing) => nothing === this.#text(node))) return;
     if (!this.#yaml.isMap(node)) {
       this.#refuse(this.#placeOf(node), `lines such as "${example}" are expected here`);
       return;
     }
-    const seen = new Map<string, Place>();
+    const seen = new Map<string, FileLocation>();
     for (const pair of node.items) {
       const key = normalize(this.#text(pair.key) ?? '');
       const place = this.#placeOf(pair.key);
@@ -177,15 +181,15 @@ class SettingsParser {
     return this.#yaml.isScalar(node) && typeof node.value === 'string' ? node.value : null;
   }
 
-  #placeOf(node: unknown): Place {
+  #placeOf(node: unknown): FileLocation {
     return this.#placeAt(this.#yaml.isNode(node) ? (node.range?.[0] ?? 0) : 0);
   }
 
-  #placeAt(offset: number): Place {
+  #placeAt(offset: number): FileLocation {
     return { path: this.#path, line: this.#lines.linePos(offset).line };
   }
 
-  #refuse(place: Place, message: string): null {
+  #refuse(place: FileLocation, message: string): null {
     this.#report({ kind: 'invalid', ...place, message });
     return null;
   }

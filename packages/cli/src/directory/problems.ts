@@ -1,14 +1,14 @@
 import { OperationError } from '../args/errors.ts';
 
 /** A position in a file. */
-export interface Place {
+export interface FileLocation {
   readonly path: string;
   /** The line, counted from 1, or null for the whole file. */
   readonly line: number | null;
 }
 
 /** A reason why directories cannot be applied. */
-export interface DirectoryProblem extends Place {
+export interface DirectoryProblem extends FileLocation {
   /**
    * - `empty`: a directory has nothing to read.
    * - `unreadable`: a file or directory cannot be read, or a file is not text.
@@ -21,7 +21,7 @@ export interface DirectoryProblem extends Place {
   readonly message: string;
 }
 
-export type Report = (problem: DirectoryProblem) => void;
+export type OnProblem = (problem: DirectoryProblem) => void;
 
 /** Reports problems in unit directories, with one line `path:line: message` for each. */
 export class DirectoryError extends OperationError {
@@ -29,7 +29,7 @@ export class DirectoryError extends OperationError {
 
   constructor(problems: readonly DirectoryProblem[]) {
     const count = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
-    super([`the unit files have ${count}:`, ...problems.map(problemLine)].join('\n'));
+    super([`the unit files have ${count}:`, ...problems.map(formatProblem)].join('\n'));
     this.problems = problems;
   }
 }
@@ -38,7 +38,11 @@ export class DirectoryError extends OperationError {
  * Formats a problem like a compiler, so that editors can jump to `units/web.service:12`. Control
  * characters, which a file name may have, are escaped.
  */
-export function problemLine({ path, line, message }: Place & { readonly message: string }): string {
+export function formatProblem({
+  path,
+  line,
+  message,
+}: FileLocation & { readonly message: string }): string {
   return `${path}${line === null ? '' : `:${line}`}: ${message}`.replace(
     /\p{Cc}/gu,
     (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`,

@@ -6,8 +6,8 @@ import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import { readUnitFile } from '../units/read-unit-file.ts';
 import { selectUnits } from '../units/select-units.ts';
-import { findSources } from '../units/unit-sources.ts';
-import { readDirectories } from './read-directory.ts';
+import { findUnitSources } from '../units/unit-sources.ts';
+import { readUnitDirectories } from './read-directory.ts';
 
 const web = '[Container]\nImage=web:1\nPod=shop.pod\nVolume=data.volume:/data\n';
 let root: string;
@@ -23,13 +23,13 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 async function read(files: Files): Promise<Record<string, string | null>> {
   writeFiles(root, files);
-  const { units } = await readDirectories([root]);
+  const { units } = await readUnitDirectories([root]);
   return Object.fromEntries(units.map(({ name, text }) => [name, text]));
 }
 const readAlone = (name: string): string =>
   serializeUnitFile(parseUnitFile(readUnitFile(path.join(root, name))));
 const sourcesOf = (...names: string[]) =>
-  findSources(names.map((name) => path.join(root, name))).sources;
+  findUnitSources(names.map((name) => path.join(root, name))).sources;
 
 test('a file has the same text alone, in its directory, and when that text is read again', async () => {
   const text = `${web}\n[X-File shop.pod Pod]\nPodmanArgs=\n\n[X-File data.volume Volume]\nLabel=\n`;

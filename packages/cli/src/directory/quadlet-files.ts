@@ -2,7 +2,7 @@ import { placeholderOption, quadletTypeOf, quadletUnitName } from '@muster/core'
 import type { UnitOption } from '@muster/core';
 
 /** Checks for a Quadlet volume or network file, which is embedded in the units that use it. */
-export function isPartName(fileName: string): boolean {
+export function isVolumeOrNetwork(fileName: string): boolean {
   return quadletTypeOf(fileName) !== null && quadletUnitName(fileName) === null;
 }
 
@@ -10,7 +10,7 @@ export function isPartName(fileName: string): boolean {
  * Returns the option that a Quadlet file needs if its main section is empty, as it often is for a
  * volume. A file without any section gets none, so that a truncated file is still refused.
  */
-export function placeholdersFor(
+export function quadletPlaceholderOptions(
   path: string,
   text: string,
   options: readonly UnitOption[],

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { writeFiles } from '../testing/write-files.ts';
-import { readCommit } from './read-commit.ts';
+import { readCheckedOutCommit } from './read-commit.ts';
 
 let root: string;
 beforeEach(() => {
@@ -20,7 +20,7 @@ const git = (...args: string[]): string =>
     env: { PATH: process.env['PATH'] },
     encoding: 'utf8',
   });
-const read = () => readCommit([path.join(root, 'a'), path.join(root, 'b')]);
+const read = () => readCheckedOutCommit([path.join(root, 'a'), path.join(root, 'b')]);
 
 test('there is none without a repository, and before the first commit', async () => {
   expect(await read()).toBeNull();

@@ -1,9 +1,9 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute } from 'node:path';
-import { repositoryOf } from './disk-tree.ts';
-import { hasType, settingsFileName } from './file-names.ts';
+import { findRepositoryRoot } from './disk-tree.ts';
+import { hasUnitType, settingsFileName } from './file-names.ts';
 
-export interface Commit {
+interface GitCommit {
   /** At least 7 hex digits, and `-dirty` if the directories differ from the commit. */
   readonly id: string;
   /** The first line of the message, shortened and without control characters. */
@@ -18,7 +18,7 @@ const maxSubjectLength = 200;
  * Returns the commit that is checked out in the repository of the first directory, or null if there
  * is no git, no repository or no commit.
  */
-export async function readCommit(paths: readonly string[]): Promise<Commit | null> {
+export async function readCheckedOutCommit(paths: readonly string[]): Promise<GitCommit | null> {
   const directories = realPaths(paths);
   const [first] = directories;
   if (first === undefined) return null;
@@ -43,11 +43,11 @@ export async function readCommit(paths: readonly string[]): Promise<Commit | nul
  * Marks a commit as dirty if the `Files=` sources have uncommitted changes. Files that git ignores
  * do not count, because they are build output.
  */
-export async function withSources(
-  commit: Commit,
+export async function markDirtyIfSourcesChanged(
+  commit: GitCommit,
   directory: string,
   sources: readonly string[],
-): Promise<Commit> {
+): Promise<GitCommit> {
   if (sources.length === 0 || commit.id.endsWith(dirtyMark)) return commit;
   const status = await git(directory, ['status', '--porcelain', '-unormal', '--', ...sources]);
   return status === '' ? commit : { ...commit, id: commit.id + dirtyMark };
@@ -64,7 +64,7 @@ export async function notIgnoredByGit(
   if (source === undefined || !isAbsolute(source) || paths.length === 0) return paths;
   const isFolder = existsSync(`${source}/.`);
   const cwd = isFolder ? source : dirname(source);
-  if (repositoryOf(cwd) === null) return paths;
+  if (findRepositoryRoot(cwd) === null) return paths;
   // The members of an archive count as ignored if the archive itself is.
   const nameOf = (path: string): string => (isFolder ? path : basename(source));
   const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--'];
@@ -76,10 +76,10 @@ export async function notIgnoredByGit(
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
-  return hasType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
+  return hasUnitType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
 }
 
-/** Resolves the paths. Returns none if one is missing, which `readDirectories` reports. */
+/** Resolves the paths. Returns none if one is missing, which `readUnitDirectories` reports. */
 function realPaths(paths: readonly string[]): string[] {
   try {
     return paths.map((path) => realpathSync.native(path));

@@ -7,8 +7,8 @@ import { locateOptions } from '@muster/core';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import type { FileTree } from './file-tree.ts';
-import { placeOfLine } from './merge-options.ts';
-import { readDirectories } from './read-directory.ts';
+import { locationOfMergedLine } from './merge-options.ts';
+import { readUnitDirectories } from './read-directory.ts';
 import type { UnitDirectory } from './read-directory.ts';
 
 let root: string;
@@ -21,7 +21,7 @@ afterEach(() => rmSync(root, { recursive: true }));
 function read(files: Files): Promise<UnitDirectory> {
   writeFiles(root, files);
   const layers = Object.keys(files).some((name) => name.startsWith('b/')) ? ['a', 'b'] : ['a'];
-  return readDirectories(layers.map((layer) => path.join(root, layer)));
+  return readUnitDirectories(layers.map((layer) => path.join(root, layer)));
 }
 
 const problems = (files: Files): Promise<string[]> =>
@@ -267,7 +267,7 @@ test('each line of the merged text leads back to its file', async () => {
   });
   const places = units.flatMap((unit) =>
     [...locateOptions(unit.text ?? '')].map(({ name, line }) => {
-      const place = placeOfLine(unit, line);
+      const place = locationOfMergedLine(unit, line);
       return `${name} ${path.basename(place.path)}:${place.line}`;
     }),
   );
@@ -276,7 +276,7 @@ test('each line of the merged text leads back to its file', async () => {
 
 test('the layer for a cluster without root gives the example web server a loopback address', async () => {
   const layers = ['units/hello', 'units/hello/loopback'];
-  const { units } = await readDirectories(
+  const { units } = await readUnitDirectories(
     layers.map((each) => path.join(__dirname, '../../../..', each)),
   );
   expect(units.filter((unit) => unit.text === null).map(({ name }) => name)).toEqual([
@@ -341,11 +341,11 @@ describe('what is beyond a limit is refused with one sentence', () => {
   });
 
   test('too many entries, and too many comments', async () => {
-    await expect(readDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
+    await expect(readUnitDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
       'a problem:\na: it has more than 500000 entries',
     );
     await expect(
-      readDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
+      readUnitDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
     ).rejects.toThrow('more than 128 MiB together');
   });
 

@@ -1,33 +1,33 @@
 import {
   checkUnitName,
+  embeddedOptions,
   locateOptions,
   OptionTotal,
   parseUnitName,
+  quadletTypeIn,
+  quadletUnitName,
   serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
-  embeddedOptions,
-  quadletTypeIn,
-  quadletUnitName,
 } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
-import { canLoadTemplate, defaultStates } from './default-states.ts';
+import { canLoadTemplate, defaultDesiredStates } from './default-states.ts';
 import { diskTree } from './disk-tree.ts';
 import { compareNames } from './file-names.ts';
 import type { FileTree } from './file-tree.ts';
-import { listLayer } from './list-layer.ts';
-import type { Reading } from './list-layer.ts';
+import { resolveLayeredUnits } from './layered-units.ts';
+import type { LayeredUnit } from './layered-units.ts';
+import { listDirectoryLayer } from './list-layer.ts';
+import type { ReadContext } from './list-layer.ts';
 import { mergeOptions } from './merge-options.ts';
 import type { PlacedOption } from './merge-options.ts';
-import { parseSettings } from './parse-settings.ts';
-import type { Settings } from './parse-settings.ts';
+import { parseProjectSettings } from './parse-settings.ts';
+import type { ProjectSettings } from './parse-settings.ts';
 import { DirectoryError, LimitError } from './problems.ts';
-import type { DirectoryProblem, Report } from './problems.ts';
-import { readText } from './read-text.ts';
-import { stackLayers } from './stack-layers.ts';
-import type { StackedUnit } from './stack-layers.ts';
-import { unitsBelow } from './units-below.ts';
-import { isPartName, placeholdersFor } from './quadlet-files.ts';
+import type { DirectoryProblem, OnProblem } from './problems.ts';
+import { isVolumeOrNetwork, quadletPlaceholderOptions } from './quadlet-files.ts';
+import { readTextOrReport } from './read-text.ts';
+import { subdirectoryHint } from './subdirectory-hint.ts';
 
 /** The desired state, as read from one or more directories of unit files. */
 export interface UnitDirectory {
@@ -46,7 +46,7 @@ export interface DirectoryUnit {
   /** The path of the unit file, or of the template if the instance has no file of its own. */
   readonly path: string;
   /**
-   * The options in text order with their origins, for `placeOfLine`. Set even if `text` is null.
+   * The options in text order with their origins, for `locationOfMergedLine`. Set even if `text` is null.
    */
   readonly options: readonly PlacedOption[];
 }
@@ -56,21 +56,21 @@ export interface DirectoryUnit {
  * of unit files is checked, not what their options mean.
  * @throws {DirectoryError} with all problems
  */
-export async function readDirectories(
+export async function readUnitDirectories(
   paths: readonly string[],
   tree: FileTree = diskTree(paths),
 ): Promise<UnitDirectory> {
-  const { problems, ...directory } = inspectDirectories(paths, { tree });
+  const { problems, ...directory } = inspectUnitDirectories(paths, { tree });
   if (problems.length > 0) throw new DirectoryError(problems);
   return directory;
 }
 
 type Inspected = UnitDirectory & { readonly problems: readonly DirectoryProblem[] };
 
-/** Like `readDirectories`, but returns the problems together with the units that could be read. */
-export function inspectDirectories(
+/** Like `readUnitDirectories`, but returns the problems together with the units that could be read. */
+export function inspectUnitDirectories(
   paths: readonly string[],
-  { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<Reading, 'report'>>,
+  { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<ReadContext, 'report'>>,
 ): Inspected {
   try {
     return inspect(paths, { tree, followsAllLinks });
@@ -82,21 +82,21 @@ export function inspectDirectories(
 
 function inspect(
   paths: readonly string[],
-  { tree, followsAllLinks }: Omit<Reading, 'report'>,
+  { tree, followsAllLinks }: Omit<ReadContext, 'report'>,
 ): Inspected {
   const problems: DirectoryProblem[] = [];
-  const report: Report = (problem) => void problems.push(problem);
+  const report: OnProblem = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
-  const layers = paths.map((path) => listLayer(path, reading));
-  const settings: Settings[] = [];
+  const layers = paths.map((path) => listDirectoryLayer(path, reading));
+  const settings: ProjectSettings[] = [];
   for (const { settings: path } of layers) {
     if (path === null) continue;
-    settings.push(parseSettings(path, readText(tree, path, report) ?? '', report));
+    settings.push(parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
   }
-  const merged = readUnits(stackLayers(layers, settings, report), reading);
+  const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
   const units = describeUnits(embedNamedFiles(merged), report);
   if (units.length === 0 && problems.length === 0) {
-    const message = `there is no unit file, or all are taken away by links to /dev/null${unitsBelow(paths, tree)}`;
+    const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
   }
   problems.sort((a, b) => compareNames(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
@@ -104,10 +104,10 @@ function inspect(
   return { project, units, problems };
 }
 
-type MergedUnit = StackedUnit & Pick<DirectoryUnit, 'options'>;
+type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;
 
 /** Parses and merges the files of each unit. Units with a broken file are left out. */
-function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[] {
+function readUnits(units: readonly LayeredUnit[], reading: ReadContext): MergedUnit[] {
   const parsed = readFiles(units, reading);
   const total = new OptionTotal('units');
   const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
@@ -119,7 +119,7 @@ function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[
     parsed.delete(path);
   }
   return units.flatMap((unit) => {
-    const message = isPartName(unit.name) ? null : checkUnitName(unit.name);
+    const message = isVolumeOrNetwork(unit.name) ? null : checkUnitName(unit.name);
     if (message !== null) {
       reading.report({ kind: 'invalid', path: unit.path, line: null, message });
       return [];
@@ -140,15 +140,15 @@ const maxTextMebibytes = 128;
 
 /** Parses each file once, and maps its path to its options, or to null if it has a problem. */
 function readFiles(
-  units: readonly StackedUnit[],
-  { tree, report }: Reading,
+  units: readonly LayeredUnit[],
+  { tree, report }: ReadContext,
 ): Map<string, PlacedOption[] | null> {
   const dropIns = [...new Set(units.map((unit) => unit.dropIns))].flat();
   const parsed = new Map<string, PlacedOption[] | null>();
   const total = new OptionTotal('files');
   let size = 0;
   for (const path of new Set([...units.map((unit) => unit.path), ...dropIns])) {
-    const text = readText(tree, path, report);
+    const text = readTextOrReport(tree, path, report);
     size += text?.length ?? 0;
     if (size > maxTextMebibytes * 1024 ** 2) {
       const message = `the unit files have more than ${maxTextMebibytes} MiB together: divide them`;
@@ -171,13 +171,13 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
   const byName = new Map(files.map((file) => [file.name, file]));
   const find = (name: string): MergedUnit | undefined => {
     const file = byName.get(quadletUnitName(name) ?? name);
-    return file === undefined || isPartName(name) || quadletTypeIn(file) !== null
+    return file === undefined || isVolumeOrNetwork(name) || quadletTypeIn(file) !== null
       ? file
       : undefined;
   };
   const total = new OptionTotal('files');
   return files
-    .filter(({ name }) => !isPartName(name))
+    .filter(({ name }) => !isVolumeOrNetwork(name))
     .map((unit) => {
       if (quadletTypeIn(unit) === null) return unit;
       // Embedded options count against the limit again, because each unit gets its own copy.
@@ -187,12 +187,12 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
     });
 }
 
-function readOptions(path: string, text: string, report: Report): PlacedOption[] | null {
+function readOptions(path: string, text: string, report: OnProblem): PlacedOption[] | null {
   try {
     const options = Array.from(locateOptions(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };
     });
-    const added = placeholdersFor(path, text, options);
+    const added = quadletPlaceholderOptions(path, text, options);
     return [...options, ...added.map((option) => ({ ...option, path, line: 1 }))];
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
@@ -201,9 +201,9 @@ function readOptions(path: string, text: string, report: Report): PlacedOption[]
   }
 }
 
-function describeUnits(units: readonly MergedUnit[], report: Report): DirectoryUnit[] {
+function describeUnits(units: readonly MergedUnit[], report: OnProblem): DirectoryUnit[] {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
-  const defaultState = defaultStates(units);
+  const defaultState = defaultDesiredStates(units);
   return units.map((unit) => {
     const { name, path, options, setting } = unit;
     const isLoadedTemplate = setting?.desiredState === 'loaded' && parseUnitName(name).isTemplate;

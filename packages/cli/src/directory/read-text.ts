@@ -2,22 +2,22 @@ import { decodeText, TextEncodingError } from '@muster/core';
 import { fileProblem } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
 import type { FileTree } from './file-tree.ts';
-import type { DirectoryProblem, Report } from './problems.ts';
+import type { DirectoryProblem, OnProblem } from './problems.ts';
 
 /** Reads a text file. If that fails, it reports the problem and returns null. */
-export function readText(tree: FileTree, path: string, report: Report): string | null {
+export function readTextOrReport(tree: FileTree, path: string, report: OnProblem): string | null {
   try {
     const text = decodeText(tree.read(path, maxFileBytes));
     if (!text.startsWith('version https://git-lfs.')) return text;
     const message = 'it is a pointer of Git LFS: keep the file in git itself';
     report({ kind: 'invalid', path, line: 1, message });
   } catch (cause) {
-    report(unreadable(path, cause));
+    report(unreadableFileProblem(path, cause));
   }
   return null;
 }
 
-export function unreadable(path: string, cause: unknown): DirectoryProblem {
+export function unreadableFileProblem(path: string, cause: unknown): DirectoryProblem {
   return cause instanceof TextEncodingError
     ? { kind: 'unreadable', path, line: cause.line, message: cause.reason }
     : { kind: 'unreadable', path, line: null, message: fileProblem(cause).text };

@@ -1,9 +1,9 @@
 import type { ManifestEntry } from '@muster/core/files';
-import { excerpt } from '../output/excerpt.ts';
-import { counted, printable, shorten, sizeText } from '../output/plain-text.ts';
-import type { Comparison, FileChange, TreeChange } from './compare-trees.ts';
+import { excerptAroundDifference } from '../output/excerpt.ts';
+import { pluralize, printable, shorten, sizeText } from '../output/plain-text.ts';
+import type { FileChange, TreeChange, TreeComparison } from './compare-trees.ts';
 
-export const mostFiles = 20;
+export const maxListedFiles = 20;
 const mostDiffLines = 20;
 const lineWidth = 100;
 const signs = { changed: '~', new: '+', removed: '-' } as const;
@@ -22,7 +22,7 @@ export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
 /** Returns a summary, which may be empty, and then the lines below it. */
 function describe({ before, after, size, comparison }: TreeChange, isFull: boolean): string[] {
   if (after === null) return ['removed'];
-  const amount = size && `${counted(size.files, 'file')}, ${sizeText(size.bytes)}`;
+  const amount = size && `${pluralize(size.files, 'file')}, ${sizeText(size.bytes)}`;
   if (before === null) {
     const hasList = isFull && comparison !== null && comparison.files[0]?.path !== '';
     return [amount ?? 'new', ...(hasList ? listOf(comparison, true) : [])];
@@ -39,7 +39,7 @@ function describe({ before, after, size, comparison }: TreeChange, isFull: boole
   return [modeNote(first).join(), ...diffLines(first.diff, isFull)];
 }
 
-function countsOf({ files, unchanged }: Comparison): string {
+function countsOf({ files, unchanged }: TreeComparison): string {
   const counts = Object.keys(signs).flatMap((kind) => {
     const { length } = files.filter(({ change }) => change === kind);
     return length === 0 ? [] : `${length} ${kind}`;
@@ -47,8 +47,8 @@ function countsOf({ files, unchanged }: Comparison): string {
   return [...counts, ...(unchanged === 0 ? [] : [`${unchanged} the same`])].join(', ');
 }
 
-function listOf({ files }: Comparison, isFull: boolean): string[] {
-  const shown = isFull ? files : files.slice(0, mostFiles);
+function listOf({ files }: TreeComparison, isFull: boolean): string[] {
+  const shown = isFull ? files : files.slice(0, maxListedFiles);
   const lines = shown.flatMap((file) => {
     const name = `${file.path || '.'}${(file.after ?? file.before)?.type === 'folder' ? '/' : ''}`;
     const line = `${signs[file.change]} ${name}  ${notesOf(file).join(', ')}`.trimEnd();
@@ -56,7 +56,7 @@ function listOf({ files }: Comparison, isFull: boolean): string[] {
     return [isFull ? line : shorten(line, 2 * lineWidth), ...diff];
   });
   const more = files.length - shown.length;
-  return more === 0 ? lines : [...lines, `… and ${counted(more, 'more file')}`];
+  return more === 0 ? lines : [...lines, `… and ${pluralize(more, 'more file')}`];
 }
 
 function notesOf(file: FileChange): string[] {
@@ -82,10 +82,10 @@ function diffLines(diff: readonly string[], isFull: boolean): string[] {
     if (sign !== '-' && sign !== '+') return line;
     const other = sign === '-' ? all[i + 1] : all[i - 1];
     const rest = other?.[0] === (sign === '-' ? '+' : '-') ? other.slice(1) : '';
-    return `${sign} ${isFull ? text : excerpt(text, rest, lineWidth)}`;
+    return `${sign} ${isFull ? text : excerptAroundDifference(text, rest, lineWidth)}`;
   });
   const more = all.length - lines.length;
-  return more === 0 ? lines : [...lines, `… and ${counted(more, 'more line')}`];
+  return more === 0 ? lines : [...lines, `… and ${pluralize(more, 'more line')}`];
 }
 
 function indented(line: string): string {

@@ -3,10 +3,10 @@ import { gzipSync } from 'node:zlib';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { packFiles } from '@muster/files';
-import { treePairs } from '../projects/plan-files.ts';
+import { changedTreePairs } from '../projects/plan-files.ts';
 import { treeChangeLines } from './change-lines.ts';
 import { readTreeChanges } from './read-changes.ts';
-import type { TreeAccess } from './read-changes.ts';
+import type { TreeReaders } from './read-changes.ts';
 
 /** By path. `-> TARGET` is a link, `#!…` is executable, and a path that ends with `/` is a folder. */
 type Contents = Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ function treeOf(contents: Contents): { manifest: Manifest; read: (file: FileEntr
 async function lines(
   before: Contents | null,
   after: Contents,
-  { isFull = false, ...faults }: Partial<TreeAccess['cluster']> & { isFull?: boolean } = {},
+  { isFull = false, ...faults }: Partial<TreeReaders['cluster']> & { isFull?: boolean } = {},
 ): Promise<string[]> {
   const [older, newer] = [treeOf(before ?? {}), treeOf(after)];
   const pair = {
@@ -146,7 +146,7 @@ test('only the places whose tree changes are pairs', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const before = [`sha256:${a}:/same`, `sha256:${a}:/x:arch=arm64`, `sha256:${a}:./gone`];
   const after = [`sha256:${b}:/new`, `sha256:${b}:/x:arch=arm64`, `sha256:${a}:/same`];
-  expect(treePairs([{ section: 'X-Files', before, after }])).toEqual([
+  expect(changedTreePairs([{ section: 'X-Files', before, after }])).toEqual([
     { place: '/new', before: null, after: b },
     { place: '/x:arch=arm64', before: a, after: b },
     { place: './gone', before: a, after: null },

@@ -8,12 +8,12 @@ import { inflate, packFiles } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import { mostFiles } from './change-lines.ts';
-import { compareTrees, pairKey } from './compare-trees.ts';
-import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
+import { maxListedFiles } from './change-lines.ts';
+import { compareTrees, treePairKey } from './compare-trees.ts';
+import type { FileChange, TreeChange, TreeDigestPair } from './compare-trees.ts';
 
 /** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
-export interface TreeAccess {
+export interface TreeReaders {
   readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
   /** Once this aborts, no more requests are made and no more diffs are computed. */
@@ -27,17 +27,17 @@ const maxDiffBytes = 64 * 1024;
  * an unavailable tree only means fewer details.
  */
 export async function readTreeChanges(
-  pairs: readonly TreePair[],
-  access: TreeAccess,
+  pairs: readonly TreeDigestPair[],
+  access: TreeReaders,
 ): Promise<TreeChange[]> {
   const changes: TreeChange[] = [];
-  for (const pair of new Map(pairs.map((each) => [pairKey(each), each])).values()) {
+  for (const pair of new Map(pairs.map((each) => [treePairKey(each), each])).values()) {
     changes.push(await readChange(pair, access));
   }
   return changes;
 }
 
-async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChange> {
+async function readChange(pair: TreeDigestPair, access: TreeReaders): Promise<TreeChange> {
   const { before, after } = pair;
   if (after === null) return { ...pair, source: null, size: null, comparison: null };
   const [older, newer] = await Promise.all([
@@ -53,7 +53,7 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   if (older === null || local === undefined || local.isCredential === true)
     return { ...known, comparison: { files, unchanged } };
   const texts = files
-    .slice(0, mostFiles)
+    .slice(0, maxListedFiles)
     .filter(mayHaveDiff)
     .map(({ path }) => path);
   const paths = new Set(await notIgnoredByGit(local.path, texts));
@@ -78,7 +78,7 @@ function mayHaveDiff({ before, after }: FileChange): boolean {
   return before.sha256 !== after.sha256 && Math.max(before.size, after.size) <= maxDiffBytes;
 }
 
-async function manifestOf(digest: Digest, access: TreeAccess): Promise<Manifest | null> {
+async function manifestOf(digest: Digest, access: TreeReaders): Promise<Manifest | null> {
   const { local, cluster, signal } = access;
   const own = local.get(digest)?.manifest;
   if (own !== undefined || signal.aborted) return own ?? null;
@@ -89,7 +89,7 @@ async function manifestOf(digest: Digest, access: TreeAccess): Promise<Manifest 
 async function contentsOf(
   manifest: Manifest,
   paths: ReadonlySet<string>,
-  { local, cluster, signal }: TreeAccess,
+  { local, cluster, signal }: TreeReaders,
 ): Promise<Map<string, Buffer>> {
   if (paths.size === 0 || signal.aborted) return new Map();
   const selection = selectFiles(manifest, ({ path }) => paths.has(path));
@@ -135,7 +135,7 @@ const timeout = 500;
  * Returns the lines of a unified diff without context. Each hunk begins with `@@ line N`. Returns
  * null if either content is binary, or if they have too little in common.
  */
-export function textDiff(before: Buffer, after: Buffer): string[] | null {
+function textDiff(before: Buffer, after: Buffer): string[] | null {
   if (![before, after].every((bytes) => isUtf8(bytes) && !bytes.includes(0))) return null;
   const options = { context: 0, maxEditLength, timeout };
   const patch = structuredPatch('', '', before.toString(), after.toString(), '', '', options);

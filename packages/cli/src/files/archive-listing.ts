@@ -2,28 +2,28 @@ import { posix } from 'node:path';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import { entryOf, maxRulesBytes, rulesName } from './listing.ts';
-import type { Listed, Listing } from './listing.ts';
+import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
+import type { ListedFile, SourceListing } from './listing.ts';
 import { SourceError } from './local-tree.ts';
-import { parseArchive, unfitArchive } from './parse-archive.ts';
-import type { Pieces } from './parse-archive.ts';
-import type { Progress } from './progress.ts';
-import { exceededLimit } from './read-tree.ts';
-import type { Spool } from './spool.ts';
+import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
+import type { ByteChunks } from './parse-archive.ts';
+import { exceededTreeLimit } from './read-tree.ts';
+import type { SpoolFile } from './spool.ts';
+import type { TransferProgress } from './transfer-progress.ts';
 
 export interface ArchiveOptions {
   readonly kind: 'archive' | 'download';
   readonly label: string;
   /** The folder to extract, or '' for the whole archive. */
   readonly folder: string;
-  readonly spool: Spool;
-  readonly progress: Progress;
+  readonly spool: SpoolFile;
+  readonly progress: TransferProgress;
 }
 
 /** An archive entry, with the offset of its content in the spool file. */
-type Member = Listed & { readonly offset: number };
+type Member = ListedFile & { readonly offset: number };
 
-const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
+const types: Readonly<Partial<Record<ReadEntry['type'], ListedFile['type']>>> = {
   File: 'file',
   OldFile: 'file',
   ContiguousFile: 'file',
@@ -38,10 +38,10 @@ const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
  * Reads a tar archive, plain or gzip. Its contents go to the spool, and its names stay in memory.
  * @throws {SourceError}
  */
-export async function archiveListing(
-  pieces: Pieces,
+export async function listTarArchive(
+  pieces: ByteChunks,
   { kind, label, folder, spool, progress }: ArchiveOptions,
-): Promise<Listing> {
+): Promise<SourceListing> {
   const all = new Members(label);
   await parseArchive(pieces, {
     label,
@@ -60,11 +60,12 @@ export async function archiveListing(
     kind,
     fileName: null,
     rules: () => {
-      const member = members.get(rulesName);
+      const member = members.get(ignoreFileName);
       if (member === undefined) return null;
       if (member.type !== 'file') throw new Error('it is not a regular file');
-      if (member.size > maxRulesBytes) throw new Error(`larger than ${formatBytes(maxRulesBytes)}`);
-      return Buffer.concat([...read(rulesName)]);
+      if (member.size > maxIgnoreFileBytes)
+        throw new Error(`larger than ${formatBytes(maxIgnoreFileBytes)}`);
+      return Buffer.concat([...read(ignoreFileName)]);
     },
     list: (isLeftOut) =>
       [...members.values()].filter(
@@ -76,7 +77,9 @@ export async function archiveListing(
 
 /** Tracks the files that `tar -x` would have created from the entries seen so far. */
 class Members {
-  readonly #byPath = new Map<string, Member>([['', { ...entryOf('', 'folder'), offset: 0 }]]);
+  readonly #byPath = new Map<string, Member>([
+    ['', { ...emptySourceEntry('', 'folder'), offset: 0 }],
+  ]);
   readonly #label: string;
   /** Overwritten entries count towards the limits too, so that an endless archive is rejected. */
   #entries = 0;
@@ -100,7 +103,7 @@ class Members {
     if (before !== undefined && (before.type === 'folder') !== (member.type === 'folder')) {
       this.#refuse(`has ${path || '.'} both as a folder and as something else`);
     }
-    for (const each of missing) this.#put({ ...entryOf(each, 'folder'), offset });
+    for (const each of missing) this.#put({ ...emptySourceEntry(each, 'folder'), offset });
     this.#put(member);
   }
 
@@ -128,12 +131,12 @@ class Members {
     const { path, size, mode = 0, linkpath = '' } = entry;
     const type = types[entry.type];
     if (type === 'file') {
-      return { ...entryOf(path, type), size, isExecutable: (mode & 0o100) !== 0, offset };
+      return { ...emptySourceEntry(path, type), size, isExecutable: (mode & 0o100) !== 0, offset };
     }
     if (size > 0 || (type === undefined && entry.type !== 'Link')) {
       this.#refuse(`has ${path} as a kind of entry that is not supported`);
     }
-    if (type !== undefined) return { ...entryOf(path, type), target: linkpath, offset };
+    if (type !== undefined) return { ...emptySourceEntry(path, type), target: linkpath, offset };
     const original = this.#byPath.get(this.#pathOf(linkpath));
     if (original !== undefined && original.type !== 'folder') return original;
     return this.#refuse(`has ${path} as a hard link to ${linkpath}, which is no file before it`);
@@ -147,7 +150,7 @@ class Members {
     const limit =
       this.#nameBytes > treeLimits.manifestBytes
         ? `${formatBytes(treeLimits.manifestBytes)} of names`
-        : exceededLimit(this.#entries, this.#bytes);
+        : exceededTreeLimit(this.#entries, this.#bytes);
     if (limit !== null) throw new SourceError(`${this.#label} has more than ${limit}: divide it`);
   }
 
@@ -163,7 +166,7 @@ class Members {
   }
 
   #refuse(problem: string): never {
-    throw unfitArchive(this.#label, problem);
+    throw unsupportedArchiveError(this.#label, problem);
   }
 }
 

@@ -1,24 +1,34 @@
 // needs: git
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, linkSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
-import { rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { Header } from 'tar/header';
 import type { HeaderData } from 'tar/header';
-import { commitOrigin } from '../sync/commit-listing.ts';
+import { commitSourceLocator } from '../sync/commit-listing.ts';
 import { Git } from '../sync/git.ts';
-import { fetchCommit, readHead } from '../sync/source.ts';
+import { fetchCommit, resolveRemoteHead } from '../sync/source.ts';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '../testing/write-files.ts';
-import { archiveListing } from './archive-listing.ts';
-import type { Origin } from './listing.ts';
+import { listTarArchive } from './archive-listing.ts';
+import type { SourceLocator } from './listing.ts';
 import { SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import { Progress } from './progress.ts';
-import { Spool } from './spool.ts';
+import { SpoolFile } from './spool.ts';
+import { TransferProgress } from './transfer-progress.ts';
 
 let root: string;
 beforeEach(() => {
@@ -58,15 +68,15 @@ function archiveOf(...members: Member[]): Buffer {
   return Buffer.concat([...blocks, Buffer.alloc(1024)]);
 }
 
-async function commitOf(folder: string): Promise<Origin> {
+async function commitOf(folder: string): Promise<SourceLocator> {
   const git = ['-C', folder, '-c', 'user.name=test', '-c', 'user.email=test@example.org'];
   for (const args of [['init'], ['add', '-A'], ['commit', '-m', 'files']])
     run('git', ...git, ...args);
   clear('bare');
   const reader = new Git(at('bare'), new AbortController().signal);
   const source = { url: at(folder) };
-  const { tree } = await fetchCommit(reader, source, await readHead(reader, source));
-  return commitOrigin(tree, reader);
+  const { tree } = await fetchCommit(reader, source, await resolveRemoteHead(reader, source));
+  return commitSourceLocator(tree, reader);
 }
 
 async function contentsOf({ manifest, read }: LocalTree): Promise<string[]> {
@@ -285,10 +295,10 @@ test('a long name is right wherever the pieces of the archive end', async () => 
   const options = {
     label: 'a',
     folder: '',
-    spool: new Spool(),
-    progress: new Progress(quietTerminal),
+    spool: new SpoolFile(),
+    progress: new TransferProgress(quietTerminal),
   };
-  const listing = await archiveListing(pieces, { kind: 'archive', ...options });
+  const listing = await listTarArchive(pieces, { kind: 'archive', ...options });
   expect([...listing.list(() => false)].at(-1)?.path).toBe(name);
 });
 

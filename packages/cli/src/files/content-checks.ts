@@ -1,5 +1,5 @@
 /** Larger files are not scanned. No private key with its chain, or LFS pointer, is that big. */
-export const maxCheckedBytes = 64 * 1024;
+export const maxSecretScanBytes = 64 * 1024;
 
 /** Matches library folders, whose test keys are public and so do not count as secrets. */
 const inLibrary = /(?:^|\/)(?:node_modules|site-packages|dist-packages)\//;
@@ -29,7 +29,7 @@ export function isPrivateKey(path: string, content: Buffer): boolean {
 }
 
 /** Detects age keys, and PEM keys in a JSON string, as in a Google service account file. */
-export function hasEmbeddedKey(path: string, content: Buffer): boolean {
+export function hasEmbeddedPrivateKey(path: string, content: Buffer): boolean {
   if (!(content.includes(keyMark) || content.includes(ageMark)) || inLibrary.test(path))
     return false;
   return /PRIVATE KEY-----\\n[A-Za-z0-9+/]{40}|AGE-SECRET-KEY-\w{40}/.test(
@@ -42,7 +42,7 @@ export function hasWindowsShebang(path: string, content: Buffer): boolean {
 }
 
 /** Guesses from an ELF header or `#!` whether a file without mode bits is executable. */
-export function startsLikeProgram([start = new Uint8Array()]: Iterable<Uint8Array>): boolean {
+export function looksExecutable([start = new Uint8Array()]: Iterable<Uint8Array>): boolean {
   const text = Buffer.from(start).toString('latin1');
   return text === '\x7fELF' || text.startsWith('#!');
 }

@@ -1,29 +1,44 @@
-import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync } from 'node:fs';
-import { readSync, realpathSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileProblem } from '../args/file-problem.ts';
 import { readLimited } from '../args/read-file.ts';
-import { isIn, repositoryOf } from '../directory/disk-tree.ts';
-import { startsLikeProgram } from './content-checks.ts';
-import { entryOf, isUtf8, maxRulesBytes, pieceBytes, rulesName } from './listing.ts';
-import type { Listed, Listing, Origin } from './listing.ts';
+import { findRepositoryRoot, isUnderRoot } from '../directory/disk-tree.ts';
+import { looksExecutable } from './content-checks.ts';
+import {
+  emptySourceEntry,
+  ignoreFileName,
+  isUtf8Name,
+  maxIgnoreFileBytes,
+  readChunkBytes,
+} from './listing.ts';
+import type { ListedFile, SourceListing, SourceLocator } from './listing.ts';
 import { MissingSourceError, SourceError } from './local-tree.ts';
 
 /** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */
-export function diskOrigin(isConfined: boolean): Origin {
+export function diskSourceLocator(isConfined: boolean): SourceLocator {
   return {
     folderOf: (file) => dirname(realpathSync.native(file)),
     find: (folder, source) => {
       const named = resolve(folder, source);
       const path = realPathOf(named, source);
-      const repository = isConfined ? repositoryOf(folder) : null;
-      if (repository !== null && !isIn(repository, path)) {
+      const repository = isConfined ? findRepositoryRoot(folder) : null;
+      if (repository !== null && !isUnderRoot(repository, path)) {
         throw new SourceError(
           `${source} is outside of the git repository ${repository}: move it inside, or name a URL`,
         );
       }
-      return { path, listing: diskListing(path, named) };
+      return { path, listing: listDiskSource(path, named) };
     },
   };
 }
@@ -48,19 +63,19 @@ function realPathOf(path: string, source: string): string {
  * @param top - the resolved path of the source
  * @param named - the path as the unit file gives it, which may be a link
  */
-export function diskListing(top: string, named = top): Listing {
+export function listDiskSource(top: string, named = top): SourceListing {
   const isFolder = statSync(top).isDirectory();
   const full = (path: string): string => (path === '' ? top : `${top}/${path}`);
   return {
     kind: 'disk',
     fileName: isFolder ? null : basename(named),
     rules: () => {
-      const file = join(isFolder ? top : dirname(named), rulesName);
+      const file = join(isFolder ? top : dirname(named), ignoreFileName);
       const stats = lstatSync(file, { throwIfNoEntry: false });
       if (stats === undefined) return null;
       // The ignore file must not be a link, just as git does not follow a linked .gitignore.
       if (!stats.isFile()) throw new Error('it is not a regular file');
-      return readLimited(file, maxRulesBytes);
+      return readLimited(file, maxIgnoreFileBytes);
     },
     *list(isLeftOut) {
       const waiting = [''];
@@ -77,32 +92,33 @@ export function diskListing(top: string, named = top): Listing {
   };
 }
 
-function inspect(path: string, full: string): { entry: Listed; children: readonly Dirent[] } {
+function inspect(path: string, full: string): { entry: ListedFile; children: readonly Dirent[] } {
   // A name that is not UTF-8 cannot be passed back to the OS. `readTree` rejects it later.
-  if (!isUtf8(path)) return { entry: entryOf(path, 'file'), children: [] };
+  if (!isUtf8Name(path)) return { entry: emptySourceEntry(path, 'file'), children: [] };
   try {
     const stats = lstatSync(full);
     const children = stats.isDirectory() ? readdirSync(full, { withFileTypes: true }) : [];
     return { entry: describe(path, full, stats), children };
   } catch (cause) {
-    const entry = { ...entryOf(path, 'unreadable'), problem: fileProblem(cause).text };
+    const entry = { ...emptySourceEntry(path, 'unreadable'), problem: fileProblem(cause).text };
     return { entry, children: [] };
   }
 }
 
-function describe(path: string, full: string, stats: Stats): Listed {
+function describe(path: string, full: string, stats: Stats): ListedFile {
   if (stats.isFile()) {
     // As in git, the owner's executable bit counts. Windows has none, so check the content there.
     const isExecutable =
       process.platform === 'win32'
-        ? startsLikeProgram(piecesOf(full, stats.size, Buffer.alloc(4)))
+        ? looksExecutable(piecesOf(full, stats.size, Buffer.alloc(4)))
         : (stats.mode & 0o100) !== 0;
     return { path, type: 'file', size: stats.size, isExecutable, target: '', stamp: stats.ctimeMs };
   }
-  if (stats.isDirectory()) return entryOf(path, 'folder');
-  if (stats.isSymbolicLink()) return { ...entryOf(path, 'link'), target: readlinkSync(full) };
-  if (stats.isSocket()) return entryOf(path, 'socket');
-  return entryOf(path, stats.isFIFO() ? 'named pipe' : 'device');
+  if (stats.isDirectory()) return emptySourceEntry(path, 'folder');
+  if (stats.isSymbolicLink())
+    return { ...emptySourceEntry(path, 'link'), target: readlinkSync(full) };
+  if (stats.isSocket()) return emptySourceEntry(path, 'socket');
+  return emptySourceEntry(path, stats.isFIFO() ? 'named pipe' : 'device');
 }
 
 /** Reads a file in chunks. It reads up to one byte beyond `size`, to reveal that it has grown. */
@@ -111,7 +127,7 @@ function* piecesOf(file: string, size: number, shared?: Buffer): Generator<Uint8
   const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     for (let left = size + 1; left > 0;) {
-      const wanted = Math.min(left, shared?.length ?? pieceBytes);
+      const wanted = Math.min(left, shared?.length ?? readChunkBytes);
       const buffer = shared ?? Buffer.allocUnsafe(wanted);
       const count = readSync(fd, buffer, 0, wanted, null);
       if (count === 0) return;

@@ -3,21 +3,21 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import { startsLikeProgram } from './content-checks.ts';
-import { entryOf } from './listing.ts';
-import type { Listing } from './listing.ts';
+import { looksExecutable } from './content-checks.ts';
+import { emptySourceEntry } from './listing.ts';
+import type { SourceListing } from './listing.ts';
 import { SourceError } from './local-tree.ts';
-import type { Progress } from './progress.ts';
-import type { Spool } from './spool.ts';
+import type { SpoolFile } from './spool.ts';
+import type { TransferProgress } from './transfer-progress.ts';
 
 interface DownloadOptions {
   readonly label: string;
-  readonly spool: Spool;
-  readonly progress: Progress;
+  readonly spool: SpoolFile;
+  readonly progress: TransferProgress;
   readonly signal: AbortSignal | undefined;
 }
 
-export interface Download {
+interface Download {
   readonly sha256: string;
   readonly size: number;
   readonly read: (buffer?: Buffer) => Iterable<Uint8Array>;
@@ -88,13 +88,13 @@ function reasonOf(end: Error | number | null, errors: string): string {
   return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;
 }
 
-export function downloadListing({ size, read }: Download): Listing {
-  const isExecutable = startsLikeProgram(read(Buffer.alloc(4)));
+export function listDownloadedFile({ size, read }: Download): SourceListing {
+  const isExecutable = looksExecutable(read(Buffer.alloc(4)));
   return {
     kind: 'download',
     fileName: 'download',
     rules: () => null,
-    list: () => [{ ...entryOf('', 'file'), size, isExecutable }],
+    list: () => [{ ...emptySourceEntry('', 'file'), size, isExecutable }],
     open: async () => (_, buffer) => read(buffer),
   };
 }

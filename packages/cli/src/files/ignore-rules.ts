@@ -1,7 +1,7 @@
 import { decodeText } from '@muster/core';
 
 /** The rules of a `.musterignore`. */
-export interface Rules {
+export interface IgnoreRules {
   isLeftOut(this: void, path: string, isFolder: boolean): boolean;
   /** Checks whether a `!name` rule explicitly allows uploading a file that may be a secret. */
   isAllowed(path: string): boolean;
@@ -10,15 +10,15 @@ export interface Rules {
 const inGit = /(?:^|\/)\.git(?:\/|$)/;
 
 /** Checks for metadata files of the macOS Finder, which appear when a folder is merely viewed. */
-export function isOfFinder(path: string): boolean {
+export function isFinderMetadata(path: string): boolean {
   return /(?:^|\/)(?:\.DS_Store|\._[^/]*)$/.test(path);
 }
 
 /** @throws {TextEncodingError} */
-export async function parseRules(content: Uint8Array | null): Promise<Rules> {
+export async function parseIgnoreRules(content: Uint8Array | null): Promise<IgnoreRules> {
   if (content === null)
     return {
-      isLeftOut: (path, isFolder) => inGit.test(path) || (!isFolder && isOfFinder(path)),
+      isLeftOut: (path, isFolder) => inGit.test(path) || (!isFolder && isFinderMetadata(path)),
       isAllowed: () => false,
     };
   const { default: ignore } = await import('ignore');
@@ -31,12 +31,12 @@ export async function parseRules(content: Uint8Array | null): Promise<Rules> {
     isLeftOut: (path, isFolder) =>
       inGit.test(path) ||
       all.ignores(isFolder ? `${path}/` : path) ||
-      (!isFolder && isOfFinder(path) && !naming.test(path).unignored),
+      (!isFolder && isFinderMetadata(path) && !naming.test(path).unignored),
     isAllowed: (path) => naming.test(path).unignored,
   };
 }
 
 /** Escapes a path so that it matches literally as a line of `.musterignore`. */
-export function ruleFor(path: string): string {
+export function escapeIgnorePattern(path: string): string {
   return path.replace(/[\\*?[\]]|^[#!]| $/g, '\\$&');
 }

@@ -1,5 +1,5 @@
 /** An entry of a source, before its content is read. */
-export interface Listed {
+export interface ListedFile {
   /** The path relative to the root of the source. The root itself has the path ''. */
   readonly path: string;
   readonly type: 'file' | 'folder' | 'link' | Unfit;
@@ -21,13 +21,13 @@ type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
  * Yields the content of a file in chunks.
  * @param buffer - is reused for each chunk, which is then valid only until the next one is read
  */
-export type ReadPieces = (
-  file: Pick<Listed, 'path' | 'size'>,
+export type ChunkReader = (
+  file: Pick<ListedFile, 'path' | 'size'>,
   buffer?: Buffer,
 ) => Iterable<Uint8Array>;
 
 /** The entries of a source on a disk, in a commit or in an archive. */
-export interface Listing {
+export interface SourceListing {
   /** Where the source comes from. A `download` is a file or an archive from a URL. */
   readonly kind: 'disk' | 'commit' | 'archive' | 'download';
   /** The file name if the source is a single file, or null if it is a folder. */
@@ -35,13 +35,13 @@ export interface Listing {
   /** Reads the `.musterignore` at the top of the folder or beside the file. Null if missing. */
   rules(): Uint8Array | null;
   /** Yields the root entry and all entries below it, in any order. */
-  list(isLeftOut: (path: string, isFolder: boolean) => boolean): Iterable<Listed>;
+  list(isLeftOut: (path: string, isFolder: boolean) => boolean): Iterable<ListedFile>;
   /** Prepares these files for reading, and returns a function that reads one of them. */
-  open(files: readonly Listed[]): Promise<ReadPieces>;
+  open(files: readonly ListedFile[]): Promise<ChunkReader>;
 }
 
 /** Locates the sources that unit files name, either on disk or in a git commit. */
-export interface Origin {
+export interface SourceLocator {
   /** Returns the folder against which relative paths in a unit file or drop-in are resolved. */
   folderOf(file: string): string;
   /**
@@ -49,18 +49,18 @@ export interface Origin {
    * @returns its `path`, which is the same however it is named, and its listing
    * @throws {SourceError}
    */
-  find(folder: string, source: string): { readonly path: string; readonly listing: Listing };
+  find(folder: string, source: string): { readonly path: string; readonly listing: SourceListing };
 }
 
-export const rulesName = '.musterignore';
-export const maxRulesBytes = 1024 ** 2;
-export const pieceBytes = 1024 ** 2;
+export const ignoreFileName = '.musterignore';
+export const maxIgnoreFileBytes = 1024 ** 2;
+export const readChunkBytes = 1024 ** 2;
 
-export function entryOf(path: string, type: Listed['type']): Listed {
+export function emptySourceEntry(path: string, type: ListedFile['type']): ListedFile {
   return { path, type, size: 0, isExecutable: false, target: '' };
 }
 
 /** Checks that a name was valid UTF-8. Node replaces invalid bytes with U+FFFD. */
-export function isUtf8(name: string): boolean {
+export function isUtf8Name(name: string): boolean {
   return !name.includes('\uFFFD');
 }

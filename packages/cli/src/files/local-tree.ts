@@ -36,10 +36,10 @@ export class MissingSourceError extends SourceError {
 }
 
 /** Joins a source's label and a path in its tree for messages, as in `../dist/bin/web`. */
-export function pathIn(label: string, path: string): string {
+export function displayPath(label: string, path: string): string {
   return path === '' ? label : `${label.replace(/\/+$/, '')}/${path}`;
 }
 
-export function changedText(label: string, path: string): string {
-  return `${pathIn(label, path)} changed while it was read: run this again when nothing writes to it`;
+export function changedWhileReadMessage(label: string, path: string): string {
+  return `${displayPath(label, path)} changed while it was read: run this again when nothing writes to it`;
 }

@@ -8,17 +8,17 @@ import type { LocalTree } from './local-tree.ts';
 import { manifestOf } from './read-tree.ts';
 
 /** The trees of one unit by option index. For a tree that was not read, only the digest. */
-export type ReadTrees = ReadonlyMap<number, LocalTree | Digest>;
+export type TreesByOptionIndex = ReadonlyMap<number, LocalTree | Digest>;
 
 /**
  * Adds mount point entries to trees. Otherwise systemd or podman would create them in the store.
  */
-export class MountPoints {
+export class MountPointAdder {
   /** Caches extended manifests, as many units may need the same mount points in a large tree. */
   readonly #manifests = new Map<string, Manifest>();
 
   /** @throws {SourceError} if an existing entry conflicts with a mount point */
-  add(tree: LocalTree, file: UnitFile, source: FileSource, trees: ReadTrees): LocalTree {
+  add(tree: LocalTree, file: UnitFile, source: FileSource, trees: TreesByOptionIndex): LocalTree {
     const added = pointsIn(file, source, (each) => entriesOf(each, trees));
     if (added.length === 0) return tree;
     const { digest, entries } = tree.manifest;
@@ -34,7 +34,11 @@ export class MountPoints {
  * which change the tree. Otherwise a unit's digest would depend on other units.
  * @throws {SourceError}
  */
-export function keyWithMountPoints(file: UnitFile, source: FileSource, trees: ReadTrees): string {
+export function downloadCacheKey(
+  file: UnitFile,
+  source: FileSource,
+  trees: TreesByOptionIndex,
+): string {
   const wanted = pointsIn(file, source, (each) =>
     each.isUrl ? topOf(each) : entriesOf(each, trees),
   );
@@ -50,7 +54,7 @@ function pointsIn(...args: Parameters<typeof mountPointsIn>): ManifestEntry[] {
   }
 }
 
-function entriesOf(source: FileSource, trees: ReadTrees): readonly ManifestEntry[] {
+function entriesOf(source: FileSource, trees: TreesByOptionIndex): readonly ManifestEntry[] {
   const tree = trees.get(source.index);
   return typeof tree === 'object' ? tree.manifest.entries : topOf(source);
 }

@@ -6,7 +6,7 @@ import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
 import { SourceError } from './local-tree.ts';
 
-export type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** Callbacks for parsing an archive. If one throws, parsing stops. */
 interface Handlers {
@@ -32,7 +32,7 @@ const otherFormats: Readonly<Record<string, string>> = {
 };
 const sparse = 'has a sparse file';
 
-export function unfitArchive(label: string, problem: string): SourceError {
+export function unsupportedArchiveError(label: string, problem: string): SourceError {
   return new SourceError(`${label} ${problem}: unpack it yourself, and name that folder`);
 }
 
@@ -41,10 +41,10 @@ export function unfitArchive(label: string, problem: string): SourceError {
  * would silently lose files, so all such cases are rejected here.
  * @throws {SourceError}
  */
-export async function parseArchive(pieces: Pieces, handlers: Handlers): Promise<void> {
+export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Promise<void> {
   const { label, onEntry, onContent, onProgress } = handlers;
   const refuse = (problem: string): never => {
-    throw unfitArchive(label, problem);
+    throw unsupportedArchiveError(label, problem);
   };
   const seen = { entry: false, nullBlock: false, end: false };
   const damaged = (): SourceError =>
@@ -114,7 +114,7 @@ function otherFormat(start: Buffer): string | undefined {
 }
 
 /** Decompresses gzip input. The tar parser could do so too, but without a memory limit. */
-async function* unzipped(pieces: Pieces): AsyncGenerator<Uint8Array> {
+async function* unzipped(pieces: ByteChunks): AsyncGenerator<Uint8Array> {
   const rest = (async function* () {
     yield* pieces;
   })();

@@ -1,18 +1,26 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, generateKeyPairSync } from 'node:crypto';
-import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
-import { symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { treeLimits } from '@muster/core/files';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
-import { diskListing } from './disk-listing.ts';
-import { entryOf } from './listing.ts';
-import type { Listed, Listing } from './listing.ts';
-import { Progress } from './progress.ts';
+import { listDiskSource } from './disk-listing.ts';
+import { emptySourceEntry } from './listing.ts';
+import type { ListedFile, SourceListing } from './listing.ts';
 import { readTree } from './read-tree.ts';
+import { TransferProgress } from './transfer-progress.ts';
 
 let root: string;
 beforeEach(() => {
@@ -26,8 +34,12 @@ const read = (files: Files = {}) => {
   writeFiles(at('dist'), files);
   return readSource(at('units'), '../dist');
 };
-const readListing = (listing: Listing) =>
-  readTree(listing, { label: 'dist', progress: new Progress(quietTerminal), warn: () => {} });
+const readListing = (listing: SourceListing) =>
+  readTree(listing, {
+    label: 'dist',
+    progress: new TransferProgress(quietTerminal),
+    warn: () => {},
+  });
 const sha256 = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('hex');
 const key = generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -177,12 +189,12 @@ test('the sources of a project stay inside its repository, also through links', 
 });
 
 describe('before anything is read', () => {
-  const listingOf = (entries: Iterable<Listed>): Listing => ({
+  const listingOf = (entries: Iterable<ListedFile>): SourceListing => ({
     kind: 'archive',
     fileName: null,
     rules: () => null,
     *list() {
-      yield entryOf('', 'folder');
+      yield emptySourceEntry('', 'folder');
       yield* entries;
     },
     open: async () => () => [],
@@ -195,16 +207,20 @@ describe('before anything is read', () => {
   });
 
   test('a listing without an end is refused', async () => {
-    function* endless(): Generator<Listed> {
-      for (let i = 0; ; i += 1) yield entryOf(`${i}`, 'file');
+    function* endless(): Generator<ListedFile> {
+      for (let i = 0; ; i += 1) yield emptySourceEntry(`${i}`, 'file');
     }
     await expect(readListing(listingOf(endless()))).rejects.toThrow('more than 200000 entries');
   });
 
   test('only the devices of a root file system are left out', async () => {
-    const rootFs = [entryOf('dev', 'folder'), entryOf('dev/null', 'device'), entryOf('a', 'file')];
+    const rootFs = [
+      emptySourceEntry('dev', 'folder'),
+      emptySourceEntry('dev/null', 'device'),
+      emptySourceEntry('a', 'file'),
+    ];
     expect(namesIn(await readListing(listingOf(rootFs)))).toEqual(['a', 'dev/']);
-    const other = listingOf([...rootFs, entryOf('disk', 'device')]);
+    const other = listingOf([...rootFs, emptySourceEntry('disk', 'device')]);
     await expect(readListing(other)).rejects.toThrow('dist/disk is a device');
   });
 });
@@ -221,8 +237,8 @@ test.each<[string, string, () => void]>([
   ],
 ])('a file that %s after the listing is noticed', async (_, name, change) => {
   writeFiles(at('dist'), { a: 'old', b: '' });
-  const listing = diskListing(at('dist'));
-  const open: Listing['open'] = (files) => {
+  const listing = listDiskSource(at('dist'));
+  const open: SourceListing['open'] = (files) => {
     change();
     return listing.open(files);
   };
@@ -248,7 +264,10 @@ test('without a terminal, progress is a line every 10 s', () => {
   jest.useFakeTimers();
   try {
     const lines: string[] = [];
-    const progress = new Progress({ ...quietTerminal, printError: (line) => lines.push(line) });
+    const progress = new TransferProgress({
+      ...quietTerminal,
+      printError: (line) => lines.push(line),
+    });
     for (let second = 1; second <= 25; second += 1) {
       jest.advanceTimersByTime(1000);
       progress.show(`at ${second}`);

@@ -4,41 +4,44 @@ import { makeManifest, treeLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { fileProblem } from '../args/file-problem.ts';
 import {
-  hasEmbeddedKey,
+  hasEmbeddedPrivateKey,
   hasWindowsShebang,
   isEnvFile,
   isLfsPointer,
   isPrivateKey,
-  maxCheckedBytes,
+  maxSecretScanBytes,
 } from './content-checks.ts';
-import { parseRules } from './ignore-rules.ts';
-import type { Rules } from './ignore-rules.ts';
-import { pieceBytes } from './listing.ts';
-import type { Listed, Listing, ReadPieces } from './listing.ts';
-import { changedText, pathIn, SourceError } from './local-tree.ts';
+import { parseIgnoreRules } from './ignore-rules.ts';
+import type { IgnoreRules } from './ignore-rules.ts';
+import { readChunkBytes } from './listing.ts';
+import type { ChunkReader, ListedFile, SourceListing } from './listing.ts';
+import { changedWhileReadMessage, displayPath, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import type { Progress } from './progress.ts';
-import { Refusals } from './refusals.ts';
+import { SourceErrorCollector } from './source-errors.ts';
+import type { TransferProgress } from './transfer-progress.ts';
 
-export interface ReadOptions {
+interface ReadTreeOptions {
   readonly label: string;
-  readonly progress: Progress;
+  readonly progress: TransferProgress;
   readonly warn: (text: string) => void;
 }
 
-interface Reading extends ReadOptions {
-  readonly listing: Listing;
-  readonly rules: Rules;
-  readonly refusals: Refusals;
+interface Reading extends ReadTreeOptions {
+  readonly listing: SourceListing;
+  readonly rules: IgnoreRules;
+  readonly refusals: SourceErrorCollector;
 }
 
 /**
  * Lists, checks and hashes a source. The same files give the same digest from any listing.
  * @throws {SourceError}
  */
-export async function readTree(listing: Listing, options: ReadOptions): Promise<LocalTree> {
+export async function readTree(
+  listing: SourceListing,
+  options: ReadTreeOptions,
+): Promise<LocalTree> {
   const { label } = options;
-  const refusals = new Refusals(listing, label, options.warn);
+  const refusals = new SourceErrorCollector(listing, label, options.warn);
   const reading = { ...options, listing, refusals, rules: await readRules(listing, refusals) };
   const listed = await listAll(reading);
   for (const entry of listed) {
@@ -74,28 +77,37 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
 }
 
 /** Returns the exceeded tree limit as text, such as `4G`, or null if none is exceeded. */
-export function exceededLimit(entries: number, bytes: number): string | null {
+export function exceededTreeLimit(entries: number, bytes: number): string | null {
   if (entries > treeLimits.entries) return `${treeLimits.entries} entries`;
   return bytes > treeLimits.bytes ? formatBytes(treeLimits.bytes) : null;
 }
 
-async function readRules(listing: Listing, { rulesFile }: Refusals): Promise<Rules> {
+async function readRules(
+  listing: SourceListing,
+  { rulesFile }: SourceErrorCollector,
+): Promise<IgnoreRules> {
   try {
-    return await parseRules(listing.rules());
+    return await parseIgnoreRules(listing.rules());
   } catch (cause) {
     throw new SourceError(`cannot read ${rulesFile}: ${fileProblem(cause).text}`);
   }
 }
 
-async function listAll({ listing, rules, label, progress, refusals }: Reading): Promise<Listed[]> {
-  const listed: Listed[] = [];
+async function listAll({
+  listing,
+  rules,
+  label,
+  progress,
+  refusals,
+}: Reading): Promise<ListedFile[]> {
+  const listed: ListedFile[] = [];
   let bytes = 0;
   for (const entry of listing.list(rules.isLeftOut)) {
     // Skip the device nodes of a root file system. systemd mounts its own /dev over them.
     if (entry.type === 'device' && entry.path.startsWith('dev/')) continue;
     listed.push(entry);
     bytes += entry.size;
-    const limit = exceededLimit(listed.length, bytes);
+    const limit = exceededTreeLimit(listed.length, bytes);
     if (limit !== null) {
       const remedy =
         listing.fileName === null ? `, or leave some out in ${refusals.rulesFile}` : '';
@@ -110,8 +122,8 @@ async function listAll({ listing, rules, label, progress, refusals }: Reading): 
 let buffer: Buffer | undefined;
 
 async function hashFiles(
-  files: readonly Listed[],
-  read: ReadPieces,
+  files: readonly ListedFile[],
+  read: ChunkReader,
   reading: Reading,
 ): Promise<ManifestEntry[]> {
   const { label, progress, refusals } = reading;
@@ -124,21 +136,21 @@ async function hashFiles(
     const end = done + size;
     try {
       let sha256: string;
-      if (size < pieceBytes) {
+      if (size < readChunkBytes) {
         const content = whole(file, read);
         done += content.length;
         sha256 = hash('sha256', content);
-        if (size <= maxCheckedBytes) checkContent(file, content, reading);
+        if (size <= maxSecretScanBytes) checkContent(file, content, reading);
       } else {
         const sum = createHash('sha256');
-        for (const piece of read(file, (buffer ??= Buffer.allocUnsafe(pieceBytes)))) {
+        for (const piece of read(file, (buffer ??= Buffer.allocUnsafe(readChunkBytes)))) {
           sum.update(piece);
           done += piece.length;
           if (progress.isDue) await pause();
         }
         sha256 = sum.digest('hex');
       }
-      if (done !== end) throw new SourceError(changedText(label, path));
+      if (done !== end) throw new SourceError(changedWhileReadMessage(label, path));
       entries.push({ type: 'file', path, size, sha256, isExecutable });
     } catch (cause) {
       const { code, text } = fileProblem(cause);
@@ -151,50 +163,57 @@ async function hashFiles(
 }
 
 /** Reads a small file into the shared buffer, or into a new one if it takes several reads. */
-function whole(file: Listed, read: ReadPieces): Buffer {
-  buffer ??= Buffer.allocUnsafe(pieceBytes);
+function whole(file: ListedFile, read: ChunkReader): Buffer {
+  buffer ??= Buffer.allocUnsafe(readChunkBytes);
   let [pieces, length] = [0, 0];
   for (const piece of read(file, buffer)) [pieces, length] = [pieces + 1, piece.length];
   return pieces <= 1 ? buffer.subarray(0, length) : Buffer.concat([...read(file)]);
 }
 
-function checkContent(file: Listed, content: Buffer, reading: Reading): void {
+function checkContent(file: ListedFile, content: Buffer, reading: Reading): void {
   if (isLfsPointer(content)) reading.refusals.lfsPointer(file.path);
   else if (isPrivateKey(file.path, content)) refuseSecret(file, reading);
   else if (file.isExecutable && hasWindowsShebang(file.path, content))
     reading.warn(
-      `${pathIn(reading.label, file.path)} cannot run, because its lines end with CRLF: convert them`,
+      `${displayPath(reading.label, file.path)} cannot run, because its lines end with CRLF: convert them`,
     );
   else if (
-    hasEmbeddedKey(file.path, content) &&
+    hasEmbeddedPrivateKey(file.path, content) &&
     !reading.rules.isAllowed(reading.listing.fileName ?? file.path)
   )
     reading.warn(
-      `${pathIn(reading.label, file.path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
+      `${displayPath(reading.label, file.path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
     );
 }
 
-function refuseSecret({ path }: Listed, { listing, rules, refusals }: Reading): void {
+function refuseSecret({ path }: ListedFile, { listing, rules, refusals }: Reading): void {
   if (!rules.isAllowed(listing.fileName ?? path)) refusals.secret(path);
 }
 
-function assertSame(before: readonly Listed[], after: readonly Listed[], label: string): void {
-  const isSame = (a: Listed, b: Listed | undefined): boolean =>
+function assertSame(
+  before: readonly ListedFile[],
+  after: readonly ListedFile[],
+  label: string,
+): void {
+  const isSame = (a: ListedFile, b: ListedFile | undefined): boolean =>
     a.path === b?.path &&
     a.type === b.type &&
     a.size === b.size &&
     a.stamp === b.stamp &&
     a.target === b.target;
   if (before.length === after.length && before.every((each, i) => isSame(each, after[i]))) return;
-  const differing = (some: readonly Listed[], others: readonly Listed[]): Listed | undefined => {
+  const differing = (
+    some: readonly ListedFile[],
+    others: readonly ListedFile[],
+  ): ListedFile | undefined => {
     const byPath = new Map(others.map((each) => [each.path, each]));
     return some.find((each) => !isSame(each, byPath.get(each.path)));
   };
   const changed = differing(before, after) ?? differing(after, before);
-  if (changed !== undefined) throw new SourceError(changedText(label, changed.path));
+  if (changed !== undefined) throw new SourceError(changedWhileReadMessage(label, changed.path));
 }
 
-function readAgain(read: ReadPieces, label: string): LocalTree['read'] {
+function readAgain(read: ChunkReader, label: string): LocalTree['read'] {
   return function* (file) {
     try {
       yield* read(file);
@@ -202,7 +221,7 @@ function readAgain(read: ReadPieces, label: string): LocalTree['read'] {
       const { code, text } = fileProblem(cause);
       if (code === '') throw cause;
       throw new SourceError(
-        `${pathIn(label, file.path)} cannot be read any more (${text}): run this again when nothing writes to it`,
+        `${displayPath(label, file.path)} cannot be read any more (${text}): run this again when nothing writes to it`,
       );
     }
   };

@@ -9,27 +9,27 @@ import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import type { ArchiveOptions } from './archive-listing.ts';
-import { diskOrigin } from './disk-listing.ts';
-import { download, downloadListing } from './download.ts';
-import { isOfFinder } from './ignore-rules.ts';
-import { entryOf } from './listing.ts';
-import type { Listing, Origin } from './listing.ts';
-import { changedText, SourceError } from './local-tree.ts';
+import { diskSourceLocator } from './disk-listing.ts';
+import { download, listDownloadedFile } from './download.ts';
+import { isFinderMetadata } from './ignore-rules.ts';
+import { emptySourceEntry } from './listing.ts';
+import type { SourceListing, SourceLocator } from './listing.ts';
+import { changedWhileReadMessage, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import type { Pieces } from './parse-archive.ts';
-import { Progress } from './progress.ts';
+import type { ByteChunks } from './parse-archive.ts';
 import { readTree } from './read-tree.ts';
-import { nullIfForbidden } from './send-trees.ts';
-import { Spool } from './spool.ts';
+import { SpoolFile } from './spool.ts';
+import { TransferProgress } from './transfer-progress.ts';
+import { nullIfForbidden } from './upload-trees.ts';
 
-export interface SourceOptions {
+export interface FileSourceOptions {
   readonly terminal: Terminal;
   /** Null in offline mode, where no cluster is contacted and nothing is downloaded. */
   readonly connect: (() => ApiClient) | null;
   /** If true, the sources belong to a project and must be inside its git repository. */
   readonly isProject: boolean;
   /** Where to look for sources. The default is the local disk. */
-  readonly origin?: Origin;
+  readonly origin?: SourceLocator;
   readonly signal?: AbortSignal;
   /**
    * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.
@@ -45,18 +45,18 @@ interface ReadSource {
 }
 
 /** Reads the sources of one command sequentially, and caches each result. */
-export class SourceReader {
-  readonly origin: Origin;
-  readonly #options: SourceOptions;
-  readonly #progress: Progress;
-  readonly #spool = new Spool();
+export class FileSourceReader {
+  readonly origin: SourceLocator;
+  readonly #options: FileSourceOptions;
+  readonly #progress: TransferProgress;
+  readonly #spool = new SpoolFile();
   readonly #read = new Map<string, Promise<ReadSource>>();
   #stored: Promise<TreesBody | null> | undefined;
 
-  constructor(options: SourceOptions) {
+  constructor(options: FileSourceOptions) {
     this.#options = options;
-    this.origin = options.origin ?? diskOrigin(options.isProject);
-    this.#progress = new Progress(options.terminal, options.signal);
+    this.origin = options.origin ?? diskSourceLocator(options.isProject);
+    this.#progress = new TransferProgress(options.terminal, options.signal);
   }
 
   /**
@@ -93,11 +93,11 @@ export class SourceReader {
 
   /** Returns a tree of one empty file, which replaces a missing optional file. */
   emptyFile(label: string): Promise<LocalTree> {
-    const listing: Listing = {
+    const listing: SourceListing = {
       kind: 'commit',
       fileName: 'empty',
       rules: () => null,
-      list: () => [entryOf('', 'file')],
+      list: () => [emptySourceEntry('', 'file')],
       open: async () => () => [],
     };
     return readTree(listing, { label, progress: this.#progress, warn: () => {} });
@@ -136,7 +136,7 @@ export class SourceReader {
     for (const candidate of used.filter((each) => each.files > files)) {
       const stored = await this.storedTree(candidate.digest, tree.label).catch(() => null);
       const kept = stored?.manifest.entries.filter(
-        (e) => e.type === 'folder' || !isOfFinder(e.path),
+        (e) => e.type === 'folder' || !isFinderMetadata(e.path),
       );
       if (stored && kept && makeManifest(kept).digest === digest) return { ...tree, ...stored };
     }
@@ -162,7 +162,7 @@ export class SourceReader {
     return result;
   }
 
-  async #readListing(source: FileSource, listing: Listing, warn: Warn): Promise<LocalTree> {
+  async #readListing(source: FileSource, listing: SourceListing, warn: Warn): Promise<LocalTree> {
     const { source: label, sha256, unpack } = source;
     if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
       const option = unpack === null ? 'sha256=' : 'unpack';
@@ -182,7 +182,8 @@ export class SourceReader {
       }
     })();
     const unpacked = await this.#unpack(pieces, { kind: 'archive', label, folder: unpack });
-    if (hash.digest('hex') !== top.sha256) throw new SourceError(changedText(label, ''));
+    if (hash.digest('hex') !== top.sha256)
+      throw new SourceError(changedWhileReadMessage(label, ''));
     return readTree(unpacked, options);
   }
 
@@ -193,17 +194,17 @@ export class SourceReader {
     assertChecksum(source, file.sha256);
     const listing =
       source.unpack === null
-        ? downloadListing(file)
+        ? listDownloadedFile(file)
         : await this.#unpack(file.read(), { kind: 'download', label, folder: source.unpack });
     return readTree(listing, { label, warn, progress });
   }
 
   async #unpack(
-    pieces: Pieces,
+    pieces: ByteChunks,
     what: Pick<ArchiveOptions, 'kind' | 'label' | 'folder'>,
-  ): Promise<Listing> {
-    const { archiveListing } = await import('./archive-listing.ts');
-    return archiveListing(pieces, { ...what, spool: this.#spool, progress: this.#progress });
+  ): Promise<SourceListing> {
+    const { listTarArchive } = await import('./archive-listing.ts');
+    return listTarArchive(pieces, { ...what, spool: this.#spool, progress: this.#progress });
   }
 }
 

@@ -3,14 +3,14 @@ import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileProblem } from '../args/file-problem.ts';
-import { pieceBytes } from './listing.ts';
+import { readChunkBytes } from './listing.ts';
 import { SourceError } from './local-tree.ts';
 
 /**
  * An append-only temporary file for downloads and for the contents of archives and commits. It is
  * unlinked at once, so it disappears however the program ends.
  */
-export class Spool {
+export class SpoolFile {
   /** The number of bytes written, which is also the offset of the next append. */
   size = 0;
   #fd: number | undefined;
@@ -32,7 +32,7 @@ export class Spool {
   /** Yields a range in chunks. If `shared` is given, that buffer is reused for each chunk. */
   *read(offset: number, size: number, shared?: Buffer): Generator<Uint8Array> {
     for (let at = 0; at < size && this.#fd !== undefined;) {
-      const wanted = Math.min(size - at, shared?.length ?? pieceBytes);
+      const wanted = Math.min(size - at, shared?.length ?? readChunkBytes);
       const buffer = shared ?? Buffer.allocUnsafe(wanted);
       const count = readSync(this.#fd, buffer, 0, wanted, offset + at);
       if (count === 0) return;

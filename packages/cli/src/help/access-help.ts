@@ -1,5 +1,5 @@
 /** The help of the verbs about names, routes and credentials. */
-export const discoveryHelp = {
+export const namesAndSecretsHelp = {
   names: {
     details:
       'A unit that says on which port it listens has a name in /etc/hosts of every machine: db.muster for db.service, and web.muster and 1.web.muster for web@1.service.',

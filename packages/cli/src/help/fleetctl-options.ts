@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
 import { NothingToDoError, UsageError } from '../args/errors.ts';
-import { readSwitch } from '../args/read-arguments.ts';
+import { parseBooleanOption } from '../args/normalize-arguments.ts';
+import type { Context } from '../connection/context.ts';
 
 /**
  * The source that commander records for values of FLEETCTL_… variables. They override MUSTER_…
@@ -45,7 +45,7 @@ export function addFleetctlOptions(program: Command): void {
 const fleetVerbs = ['submit', 'load', 'start', 'stop', 'unload', 'restart', 'destroy'];
 
 /** Makes the verbs that change units succeed with a message if they get no arguments. */
-export function allowNoUnits(program: Command): void {
+export function allowEmptyUnitArguments(program: Command): void {
   for (const verb of program.commands.filter((each) => fleetVerbs.includes(each.name()))) {
     for (const argument of verb.registeredArguments) argument.required = false;
     verb.hook('preAction', (_, { args }) => {
@@ -79,6 +79,6 @@ export function readFleetctlEnvironment(
 }
 
 function readValue(option: Option, text: string): unknown {
-  if (option.isBoolean()) return readSwitch(option.long ?? option.flags, text);
+  if (option.isBoolean()) return parseBooleanOption(option.long ?? option.flags, text);
   return option.parseArg === undefined ? text : option.parseArg<unknown>(text, undefined);
 }

@@ -1,6 +1,6 @@
-import { accessHelp, discoveryHelp } from './access-help.ts';
+import { accessHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
-import { changeHelp, inspectionHelp, projectHelp } from './unit-help.ts';
+import { inspectionHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
 
 export interface VerbHelp {
   /** The heading of this verb in the list of verbs. */
@@ -11,7 +11,7 @@ export interface VerbHelp {
   readonly examples: readonly (readonly [command: string, does: string])[];
 }
 
-export const otherVerbs = 'Other:';
+export const otherVerbsHeading = 'Other:';
 
 const otherHelp = {
   'fd-forward': {
@@ -45,14 +45,14 @@ const otherHelp = {
 } as const;
 
 const helpByGroup: Readonly<Record<string, Readonly<Record<string, Omit<VerbHelp, 'group'>>>>> = {
-  'Changing units:': changeHelp,
+  'Changing units:': unitChangeHelp,
   'Setting up this machine:': setupHelp,
   'Directories of unit files:': projectHelp,
   'Inspecting:': inspectionHelp,
   'Machines:': machineHelp,
-  'Names and secrets:': discoveryHelp,
+  'Names and secrets:': namesAndSecretsHelp,
   'Access:': accessHelp,
-  [otherVerbs]: otherHelp,
+  [otherVerbsHeading]: otherHelp,
 };
 
 /** The help of each verb, by a key such as `metadata set`. A test checks that none is missing. */

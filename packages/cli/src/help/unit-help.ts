@@ -4,7 +4,7 @@ const naming =
   "A name without a type is a service. {1..5} and {a,b} are expanded, also in quotes. Patterns such as 'web@*' match units of the cluster.";
 
 /** The help of the verbs that change units. */
-export const changeHelp = {
+export const unitChangeHelp = {
   submit: {
     details:
       'If one file is refused, nothing is stored. If the cluster has a different file of the same name, you need --replace.',

@@ -1,15 +1,20 @@
 import type { Context } from '../connection/context.ts';
-import { machineLabels } from '../output/machine-label.ts';
+import { machineLabeler } from '../output/machine-label.ts';
 import { selectUnits } from '../units/select-units.ts';
-import { statesOf } from './list-filters.ts';
+import { parseStateFilter } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
-import { emptyGroup, groupColumns, groupNameOf, groupsOf } from './unit-groups.ts';
+import {
+  emptyUnitGroup,
+  groupUnitsByTemplate,
+  templateOrUnitName,
+  unitGroupColumns,
+} from './unit-groups.ts';
 import type { UnitGroup } from './unit-groups.ts';
-import { fetchOtherBodies } from './unit-list.ts';
-import type { ListOfStates, UnitListOptions } from './unit-list.ts';
+import { fetchMachinesAndUnits } from './unit-list.ts';
+import type { UnitListOptions, UnitListSpec } from './unit-list.ts';
 import { unitRows } from './unit-rows.ts';
 
-export const groupFields = Object.keys(groupColumns(() => '', false).cells);
+export const unitGroupColumnNames = Object.keys(unitGroupColumns(() => '', false).cells);
 
 /**
  * Lists each template with its instances in one row, and each other unit in a row of its own.
@@ -17,16 +22,16 @@ export const groupFields = Object.keys(groupColumns(() => '', false).cells);
  * units.
  * @throws {UsageError}
  */
-export function groupList(
+export function unitGroupListSpec(
   { programName }: Context,
   args: readonly string[],
   options: UnitListOptions,
-): ListOfStates<UnitGroup> {
-  const defaultColumns = groupColumns(() => '', false);
+): UnitListSpec<UnitGroup> {
+  const defaultColumns = unitGroupColumns(() => '', false);
   const showsMachines = chooseColumns(defaultColumns, options, programName).includes('places');
-  const wantedStates = statesOf(options);
+  const wantedStates = parseStateFilter(options);
   return {
-    others: (client) => fetchOtherBodies(client, options, showsMachines, true),
+    others: (client) => fetchMachinesAndUnits(client, options, showsMachines, true),
     select: (states, { machines, chosenIds, units }) => {
       const rows = unitRows(
         { ...states, units },
@@ -36,25 +41,25 @@ export function groupList(
         args,
         rows.map(({ unit }) => unit),
       );
-      const items = [...groupsOf(units ?? [], states).values()].filter(({ group }) =>
+      const items = [...groupUnitsByTemplate(units ?? [], states).values()].filter(({ group }) =>
         chosen.has(group),
       );
-      const machineOf = machineLabels(machines, options.full === true);
+      const machineOf = machineLabeler(machines, options.full === true);
       const showsFailures = options.watch === true || items.some(({ failure }) => failure !== null);
-      return { columns: groupColumns(machineOf, showsFailures), items };
+      return { columns: unitGroupColumns(machineOf, showsFailures), items };
     },
     keyOf: ({ group }) => group,
-    goneOf: ({ group }) => emptyGroup(group),
+    goneOf: ({ group }) => emptyUnitGroup(group),
   };
 }
 
 /** Returns the template groups that the arguments select, by template name or instance name. */
 function chosenGroups(args: readonly string[], units: readonly string[]): ReadonlySet<string> {
-  const names = new Set(units.flatMap((unit) => [unit, groupNameOf(unit)]));
+  const names = new Set(units.flatMap((unit) => [unit, templateOrUnitName(unit)]));
   if (args.length === 0) return names;
   const named = selectUnits(
     args,
     [...names].map((name) => ({ name })),
   ).units;
-  return new Set(named.map(({ name }) => groupNameOf(name)));
+  return new Set(named.map(({ name }) => templateOrUnitName(name)));
 }

@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { collect } from '../args/option-values.ts';
-import { findMachines, withMachines } from '../connection/find-machine.ts';
+import { collectValues } from '../args/option-values.ts';
+import { findMachines, withMachineOption } from '../connection/find-machine.ts';
 
 export interface FilterOptions {
   /** The names of machines as the user typed them. */
@@ -12,13 +12,16 @@ export interface FilterOptions {
 }
 
 /** Adds the option --state, which can be repeated. @param words - describes the possible states */
-export function withStates(command: Command, words: string): Command {
-  return command.option('--state <states>', `only those in these states: ${words}`, collect);
+export function withStateOption(command: Command, words: string): Command {
+  return command.option('--state <states>', `only those in these states: ${words}`, collectValues);
 }
 
 /** Adds the options --machine and --state to a list of units. */
 export function withUnitFilters(command: Command, words: string): Command {
-  return withStates(withMachines(command, 'only units on this machine (repeatable)'), words);
+  return withStateOption(
+    withMachineOption(command, 'only units on this machine (repeatable)'),
+    words,
+  );
 }
 
 /**
@@ -27,7 +30,7 @@ export function withUnitFilters(command: Command, words: string): Command {
  *   states that muster does not know.
  * @throws {UsageError}
  */
-export function statesOf(
+export function parseStateFilter(
   { state }: FilterOptions,
   known?: readonly string[],
 ): ReadonlySet<string> | null {
@@ -40,7 +43,7 @@ export function statesOf(
 }
 
 /** The machines that a list needs. */
-export interface ListMachines {
+export interface MachinesForList {
   /** The present machines. Empty if the list neither shows machines nor is filtered by them. */
   readonly machines: readonly MachineBody[];
   /** The ids of the machines that --machine names; null for all. */
@@ -48,11 +51,11 @@ export interface ListMachines {
 }
 
 /** @throws {OperationError} if --machine names no machine, or more than one */
-export async function machinesFor(
+export async function fetchMachinesForList(
   client: ApiClient,
   isShown: boolean,
   { machine }: FilterOptions,
-): Promise<ListMachines> {
+): Promise<MachinesForList> {
   const machines = isShown || machine !== undefined ? await client.machines() : [];
   if (machine === undefined) return { machines, chosenIds: null };
   return { machines, chosenIds: new Set(await findMachines(client, machine, machines)) };

@@ -6,7 +6,7 @@ import type { Context } from '../connection/context.ts';
 import { outputOption, printData } from '../output/print-data.ts';
 import { formatTabTable } from '../output/tab-table.ts';
 import { cellText, formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 
 type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
 
@@ -22,7 +22,7 @@ export interface ListOptions {
 
 /** The columns of a list. Their names are the possible values of --fields. */
 export interface Columns<T> {
-  readonly cells: Readonly<Record<string, (item: T) => Cell>>;
+  readonly cells: Readonly<Record<string, (item: T) => TableCell>>;
   readonly normal: readonly string[];
   readonly wide: readonly string[];
   readonly nameOf: (item: T) => string;

@@ -1,8 +1,8 @@
 import { some } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
-import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
+import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import type { Columns } from './list.ts';
 
 type Row = RoutesBody['routes'][number];
@@ -30,22 +30,22 @@ export function routeColumns(entries: number, isFull: boolean): Columns<Row> {
 }
 
 /** Returns the notes below the routes table, which explain missing proxies and certificates. */
-export function routeNotes({ routes, proxies, note }: RoutesBody, isFull: boolean): string[] {
+export function routeTableNotes({ routes, proxies, note }: RoutesBody, isFull: boolean): string[] {
   const lines = [
     ...(routes.length === 0 ? [noRoutes] : []),
     ...(note === null ? [] : [note]),
     ...proxies.flatMap(({ notes }) => notes),
     ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
   ];
-  return lines.map((line) => printable(withMachineLabels(line, machineLabels([], isFull))));
+  return lines.map((line) => printable(withMachineLabels(line, machineLabeler([], isFull))));
 }
 
-function share(part: number, all: number): Cell {
+function share(part: number, all: number): TableCell {
   const text = `${part}/${all}`;
   return part === all ? text : { text, colour: part === 0 ? 'red' : 'yellow' };
 }
 
-function certificateCell({ certificate }: Row): Cell {
+function certificateCell({ certificate }: Row): TableCell {
   if (certificate === null) return '-';
   const { state, summary: text } = certificate;
   return state === 'valid' ? text : { text, colour: state === 'expiring' ? 'yellow' : 'red' };

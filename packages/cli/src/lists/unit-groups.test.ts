@@ -1,5 +1,5 @@
 import type { StatesBody, UnitBody } from '@muster/protocol';
-import { groupsOf, templateLine } from './unit-groups.ts';
+import { groupUnitsByTemplate, templateSummaryLine } from './unit-groups.ts';
 
 const unit = (name: string, desiredState: UnitBody['desiredState'] = 'launched'): UnitBody => ({
   name,
@@ -41,7 +41,7 @@ const line = (
   units: readonly UnitBody[],
   states: StatesBody['states'],
   pending: StatesBody['pending'] = [],
-): string => templateLine('web@.service', units, { states, pending }).text;
+): string => templateSummaryLine('web@.service', units, { states, pending }).text;
 
 test('all instances are active', () => {
   const units = [unit('web@.service', 'inactive'), unit('web@1.service'), unit('web@2.service')];
@@ -91,7 +91,7 @@ test('each unit belongs to one group, and templates are not counted', () => {
     state('gone.service', 'm3', 'deactivating', false),
   ];
   const none = { wanted: 0, active: 0, failed: 0, pending: 0, other: 0, inactive: 0 };
-  expect([...groupsOf(units, { states, pending: [] }).values()]).toEqual([
+  expect([...groupUnitsByTemplate(units, { states, pending: [] }).values()]).toEqual([
     { ...none, group: 'db.service', wanted: 1, failed: 1, machines: [], failure: '203/EXEC' },
     { ...none, group: 'gone.service', machines: [], failure: null },
     {

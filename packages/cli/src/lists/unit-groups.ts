@@ -1,9 +1,9 @@
 import { activityOf, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
-import { counted } from '../output/plain-text.ts';
-import type { Cell } from '../output/table.ts';
+import { pluralize } from '../output/plain-text.ts';
+import type { TableCell } from '../output/table.ts';
 import type { Columns } from './list.ts';
-import { isWell } from './unit-rows.ts';
+import { isServingAndHealthy } from './unit-rows.ts';
 
 /**
  * All instances of a template, or a single unit that is not an instance. The numbers count units.
@@ -44,18 +44,18 @@ interface Members {
 }
 
 /** Returns the name of the template for an instance, or else the name of the unit. */
-export function groupNameOf(unit: string): string {
+export function templateOrUnitName(unit: string): string {
   return templateOf(unit) ?? unit;
 }
 
 /** Returns all groups by name. Templates themselves are not counted. */
-export function groupsOf(
+export function groupUnitsByTemplate(
   units: readonly UnitBody[],
   { states, pending }: UnitStates,
 ): ReadonlyMap<string, UnitGroup> {
   const members = new Map<string, Members>();
   const membersOf = (unit: string): Members => {
-    const name = groupNameOf(unit);
+    const name = templateOrUnitName(unit);
     const known = members.get(name) ?? { units: [], states: [], pending: [] };
     members.set(name, known);
     return known;
@@ -70,7 +70,7 @@ export function groupsOf(
 }
 
 /** Returns a group without units. */
-export function emptyGroup(group: string): UnitGroup {
+export function emptyUnitGroup(group: string): UnitGroup {
   return summary(group);
 }
 
@@ -83,7 +83,7 @@ function summary(group: string, members?: Members): UnitGroup {
   const sick = own.filter(({ check }) => check?.status === 'failing');
   const broken = [...own.filter((state) => activityOf(state) === 'failed'), ...sick];
   const failed = namesOf(broken);
-  const down = namesOf(own.filter((state) => !isWell(state)));
+  const down = namesOf(own.filter((state) => !isServingAndHealthy(state)));
   const up = own.filter(({ unit }) => !down.has(unit));
   const active = namesOf(up).size;
   const waiting = pending.filter(({ unit }) => wanted.has(unit));
@@ -110,12 +110,12 @@ function namesOf(states: readonly { readonly unit: string }[]): Set<string> {
  * `web@.service: 3 of 5 instances are active, on 3 machines; 1 failed; 1 pending (no machine can
  * take it)`
  */
-export function templateLine(
+export function templateSummaryLine(
   template: string,
   units: readonly UnitBody[],
   unitStates: UnitStates,
 ): { readonly text: string; readonly areAllActive: boolean } {
-  const group = groupsOf(units, unitStates).get(template) ?? emptyGroup(template);
+  const group = groupUnitsByTemplate(units, unitStates).get(template) ?? emptyUnitGroup(template);
   const {
     wanted,
     active,
@@ -127,7 +127,7 @@ export function templateLine(
     failure,
     unhealthy = 0,
   } = group;
-  const where = active === 0 ? '' : `, on ${counted(machines.length, 'machine')}`;
+  const where = active === 0 ? '' : `, on ${pluralize(machines.length, 'machine')}`;
   const parts = [
     `${active} of ${wanted} instances are active${where}`,
     ...(failed === unhealthy ? [] : [`${failed - unhealthy} failed`]),
@@ -140,7 +140,7 @@ export function templateLine(
 }
 
 /** @param showsFailures - whether the default columns include `failure` */
-export function groupColumns(
+export function unitGroupColumns(
   machineOf: (id: string) => string,
   showsFailures: boolean,
 ): Columns<UnitGroup> {
@@ -164,6 +164,6 @@ export function groupColumns(
   };
 }
 
-function coloured(count: number, colour: 'green' | 'yellow' | 'red'): Cell {
+function coloured(count: number, colour: 'green' | 'yellow' | 'red'): TableCell {
   return count === 0 ? '0' : { text: String(count), colour };
 }

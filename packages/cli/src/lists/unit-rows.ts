@@ -2,7 +2,7 @@ import { activityOf, checkNote, isDown, isServing } from '@muster/core';
 import { keptNote } from '@muster/core/recovery';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { compareNames } from '../directory/file-names.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import { filterByUnit } from '../units/select-units.ts';
 import type { Columns, ListOptions } from './list.ts';
 
@@ -22,7 +22,7 @@ export type UnitRow = {
 type Pending = StatesBody['pending'];
 
 /** The filters of list-units. */
-export interface RowFilter {
+interface UnitRowFilter {
   /** Unit names and patterns; empty for all units. */
   readonly args: readonly string[];
   /** Machine ids; null for all machines. */
@@ -31,7 +31,7 @@ export interface RowFilter {
   readonly states: ReadonlySet<string> | null;
 }
 
-export interface RowSources {
+interface UnitRowInputs {
   readonly states: readonly UnitStateBody[];
   /** If present, wanted units without a state get a row as well. */
   readonly units: readonly UnitBody[] | null;
@@ -41,8 +41,8 @@ export interface RowSources {
 
 /** Returns the matching rows, sorted by unit and machine. */
 export function unitRows(
-  { states, units, pending }: RowSources,
-  { args, machines, states: wanted }: RowFilter,
+  { states, units, pending }: UnitRowInputs,
+  { args, machines, states: wanted }: UnitRowFilter,
 ): readonly UnitRow[] {
   const rows =
     units === null && pending.length === 0 ? states : withMissing(states, units ?? [], pending);
@@ -62,7 +62,7 @@ function wordsOf({ loadState, activeState, subState, pending, check, kept }: Uni
 }
 
 /** Returns a row without a state. @param machine - null if the unit has no machine yet */
-export function emptyRow(unit: string, machine: string | null): UnitRow {
+export function emptyUnitRow(unit: string, machine: string | null): UnitRow {
   return {
     unit,
     machine,
@@ -93,13 +93,13 @@ function withMissing(
   };
   for (const state of states) add(state);
   for (const { unit, machine, reason } of pending) {
-    add({ ...emptyRow(unit, machine), pending: reason });
+    add({ ...emptyUnitRow(unit, machine), pending: reason });
   }
   for (const { name, desiredState, machines } of units) {
     if (desiredState === 'inactive') continue;
     const places = machines.filter(({ role }) => role === 'holder');
-    if (places.length === 0) add(emptyRow(name, null));
-    for (const { machine } of places) add(emptyRow(name, machine));
+    if (places.length === 0) add(emptyUnitRow(name, null));
+    for (const { machine } of places) add(emptyUnitRow(name, machine));
   }
   return [...rows.values()].sort(
     (a, b) => compareNames(a.unit, b.unit) || compareNames(a.machine ?? '', b.machine ?? ''),
@@ -126,7 +126,7 @@ export function unitColumns(
       result: ({ result }) => result ?? '-',
       since: ({ since }) => (since === null ? '-' : new Date(since).toISOString()),
       exit: ({ exit }) => exit?.text ?? '-',
-      failure: (row) => whyNotUp(row) ?? '-',
+      failure: (row) => failureColumnText(row) ?? '-',
       problem: ({ problem }) => problem ?? '-',
     },
     normal: ['unit', 'machine', 'active', 'sub', ...(showsFailures ? ['failure'] : [])],
@@ -136,21 +136,23 @@ export function unitColumns(
 }
 
 /** Returns the text for the `failure` column, or null if there is nothing to report. */
-export function whyNotUp(row: UnitRow): string | null {
+export function failureColumnText(row: UnitRow): string | null {
   return row.failure ?? row.pending ?? checkNote(row) ?? (row.kept ? keptNote : null);
 }
 
 /** Like `isServing`, but also false if a health check fails that is only advisory. */
-export function isWell(state: Pick<UnitStateBody, 'activeState' | 'subState' | 'check'>): boolean {
+export function isServingAndHealthy(
+  state: Pick<UnitStateBody, 'activeState' | 'subState' | 'check'>,
+): boolean {
   return isServing(state) && state.check?.status !== 'failing';
 }
 
-function activeCell(row: UnitRow): Cell {
+function activeCell(row: UnitRow): TableCell {
   const { activeState, subState, pending, check } = row;
   if (activeState === null)
     return pending === undefined ? '-' : { text: 'pending', colour: 'yellow' };
   const state = { ...row, activeState, subState: subState ?? '' };
-  if (isWell(state)) return { text: activeState, colour: 'green' };
+  if (isServingAndHealthy(state)) return { text: activeState, colour: 'green' };
   if (activityOf(state) === 'stopped') return activeState;
   const isWrong = isDown(state) || check?.status === 'failing';
   return { text: activeState, colour: isWrong ? 'red' : 'yellow' };

@@ -1,6 +1,6 @@
 import { realTimer } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/api-errors.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { tableLines } from './list.ts';
@@ -66,7 +66,7 @@ async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal)
       ({ revision } = snapshot);
     } catch (error) {
       if (signal.aborted) return;
-      if (revision === null || !isUnavailable(error)) throw error;
+      if (revision === null || !isUnavailableError(error)) throw error;
       if (silentService === null) view.showMessage(`${error.message}; trying again`);
       silentService ??= 'musterd';
     }

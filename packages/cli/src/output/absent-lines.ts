@@ -1,11 +1,11 @@
 import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
-import { counted } from './plain-text.ts';
+import { pluralize } from './plain-text.ts';
 
 /** The maximum number of units that are listed for a machine. */
 const maxListedUnits = 10;
 
 /** The text output of `musterctl brake`. */
-export function brakeLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
+export function brakeStatusLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
   const since = brake.since === null ? '' : ` since ${new Date(brake.since).toISOString()}`;
   const reason = brake.reason === null ? '' : `, ${brake.reason}`;
   const head = brake.isOn
@@ -15,8 +15,11 @@ export function brakeLines(brake: BrakeBody, absent: readonly AbsentMachineBody[
 }
 
 /** The part of `musterctl status` about absent machines, and whether failover is stopped. */
-export function absentLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
-  const [head = '', ...rest] = brakeLines(brake, absent);
+export function absentMachineLines(
+  brake: BrakeBody,
+  absent: readonly AbsentMachineBody[],
+): string[] {
+  const [head = '', ...rest] = brakeStatusLines(brake, absent);
   if (brake.isOn) return [`  ${head}`, ...rest.map((line) => `  ${line}`)];
   if (absent.length === 0) return [];
   return ['  Machines that are absent:', ...rest.map((line) => `  ${line}`)];
@@ -47,7 +50,7 @@ function lossText({
 }
 
 /** Lists the units of an absent machine that the operator is about to declare lost. */
-export function lossLines(
+export function lostMachineUnitLines(
   id: string,
   units: readonly Pick<UnitBody, 'name' | 'isGlobal' | 'home'>[],
 ): string[] {
@@ -63,5 +66,5 @@ export function lossLines(
 }
 
 function countOf(units: number): string {
-  return units === 0 ? 'no units' : counted(units, 'unit');
+  return units === 0 ? 'no units' : pluralize(units, 'unit');
 }

@@ -1,5 +1,5 @@
 import type { CausesBody } from '@muster/protocol';
-import { machineLabels, withMachineLabels } from './machine-label.ts';
+import { machineLabeler, withMachineLabels } from './machine-label.ts';
 import { printable } from './plain-text.ts';
 
 type Cause = CausesBody['causes'][number];
@@ -14,7 +14,7 @@ const explainedAbove = new Set([
 ]);
 
 /** Formats the problems at the end of `musterctl status`, which the web page also shows. */
-export function causeLines({ causes, total }: CausesBody): string[] {
+export function problemCauseLines({ causes, total }: CausesBody): string[] {
   if (total === 0) return [];
   const lines = causes.flatMap(linesOf);
   const more = total === causes.length ? [] : [`    and ${total - causes.length} more`];
@@ -23,7 +23,7 @@ export function causeLines({ causes, total }: CausesBody): string[] {
 
 function linesOf(cause: Cause): string[] {
   const { code, title, why, remedy = '' } = cause;
-  const labelled = (text: string): string => withMachineLabels(text, machineLabels([], false));
+  const labelled = (text: string): string => withMachineLabels(text, machineLabeler([], false));
   // The remedy keeps full machine ids, so that its command can be copied and run.
   const details = [explainedAbove.has(code) ? '' : labelled(why), hintOf(cause), remedy];
   const lines = details.flatMap((text) => text.split('\n')).filter(Boolean);

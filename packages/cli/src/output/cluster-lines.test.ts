@@ -1,5 +1,5 @@
 import type { ClusterBody } from '@muster/protocol';
-import { clusterLines } from './cluster-lines.ts';
+import { clusterStatusLines } from './cluster-lines.ts';
 
 const quiet: ClusterBody = {
   id: '47ab0ae2',
@@ -25,7 +25,7 @@ const quiet: ClusterBody = {
 test('only a policy that is not the default is shown', () => {
   const origin = { by: 'kim@box' };
   const policy = { placement: 'pack', rebalance: 'auto', origin } as const;
-  expect(clusterLines({ ...quiet, policy }).slice(4)).toEqual([
+  expect(clusterStatusLines({ ...quiet, policy }).slice(4)).toEqual([
     '  Placement: pack, set by kim@box',
     '  Rebalancing: by itself, set by kim@box',
   ]);
@@ -47,25 +47,27 @@ test('a rebalance is shown while it runs and after it has failed', () => {
     moves: [move],
     end: null,
   };
-  expect(clusterLines({ ...quiet, rebalance }).slice(4)).toEqual([
+  expect(clusterStatusLines({ ...quiet, rebalance }).slice(4)).toEqual([
     '  Rebalance: 2 of at most 5 moves made, 1 under way; asked for by kim@box',
     '    Moving a.service and 1 with it from 6110674e... to 7110674e...',
   ]);
   const end = { type: 'failed', reason: 'a.service failed on 7110674e' } as const;
-  expect(clusterLines({ ...quiet, rebalance: { ...rebalance, moves: [], end } }).slice(4)).toEqual([
+  expect(
+    clusterStatusLines({ ...quiet, rebalance: { ...rebalance, moves: [], end } }).slice(4),
+  ).toEqual([
     '  Rebalance: failed: a.service failed on 7110674e, after 2 moves; asked for by kim@box',
   ]);
 });
 
 test('a musterd that would ignore a drain is named', () => {
   const olderMachines = ['6110674e197d8c96053709198a0ba0b4'];
-  expect(clusterLines({ ...quiet, olderMachines }).slice(4)).toEqual([
+  expect(clusterStatusLines({ ...quiet, olderMachines }).slice(4)).toEqual([
     '  Upgrade musterd on 6110674e...: as the leader it would ignore cordons and drains',
   ]);
 });
 
 test('a healthy cluster', () => {
-  expect(clusterLines(quiet)).toEqual([
+  expect(clusterStatusLines(quiet)).toEqual([
     'Cluster 47ab0ae2 at revision 169',
     '  Leader: 6110674e197d8c96053709198a0ba0b4',
     '  Machines: 3',
@@ -81,7 +83,7 @@ test('all problems are listed', () => {
     problems: [{ unit: 'ssh.service', machine: '6110674e197d', problem: 'the host has it' }],
     corrupt: [{ key: '/muster/unit/a.service', problem: 'is not JSON' }],
   };
-  expect(clusterLines(troubled).slice(1)).toEqual([
+  expect(clusterStatusLines(troubled).slice(1)).toEqual([
     '  Leader: none: nothing is placed now',
     '  Machines: 3, 1 of them away',
     '  Units: 10 launched, 2 loaded, 1 inactive',
@@ -103,7 +105,7 @@ const absent = {
 test("absent machines are listed with an operator's decision about them", () => {
   const loss = { isForgotten: false, origin: { by: 'kim@box' } };
   const cluster = { ...quiet, absent: [absent, { ...absent, id: '7', units: 1, loss }] };
-  expect(clusterLines(cluster).slice(4)).toEqual([
+  expect(clusterStatusLines(cluster).slice(4)).toEqual([
     '  Machines that are absent:',
     '    6110674e197d8c96053709198a0ba0b4: 2 units',
     '    7: 1 unit, accepted as lost by kim@box',
@@ -113,7 +115,7 @@ test("absent machines are listed with an operator's decision about them", () => 
 test('a brake that is on shows the held-back units and how to release them', () => {
   const brake = { isOn: true, reason: '3 of 5 machines are absent', since: 1_700_000_000_000 };
   const cluster = { ...quiet, brake, absent: [{ ...absent, isHeldBack: true }] };
-  expect(clusterLines(cluster).slice(4)).toEqual([
+  expect(clusterStatusLines(cluster).slice(4)).toEqual([
     '  The brake is on since 2023-11-14T22:13:20.000Z, 3 of 5 machines are absent: units of absent machines stay where they are.',
     '    6110674e197d8c96053709198a0ba0b4: 2 units, held back',
     '    It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',

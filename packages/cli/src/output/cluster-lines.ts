@@ -2,13 +2,13 @@ import { firstFewSentences } from '@muster/core';
 import { votesPhrase } from '@muster/core/recovery';
 import type { Votes } from '@muster/core/recovery';
 import type { ClusterBody } from '@muster/protocol';
-import { absentLines } from './absent-lines.ts';
-import { rebalanceLines } from './rebalance-lines.ts';
-import { printable } from './plain-text.ts';
+import { absentMachineLines } from './absent-lines.ts';
 import { machineLabel } from './machine-label.ts';
+import { printable } from './plain-text.ts';
+import { rebalanceStatusLines } from './rebalance-lines.ts';
 
 /** The text output of `musterctl status` without units. */
-export function clusterLines(cluster: ClusterBody, votes?: Votes): string[] {
+export function clusterStatusLines(cluster: ClusterBody, votes?: Votes): string[] {
   const { counts, leader, problems, corrupt } = cluster;
   const { closed = 0 } = counts;
   const away = counts.away === 0 ? '' : `, ${counts.away} of them away`;
@@ -23,8 +23,8 @@ export function clusterLines(cluster: ClusterBody, votes?: Votes): string[] {
     `  Units: ${launched} launched, ${loaded} loaded, ${inactive} inactive`,
     ...policyLines(cluster.policy),
     ...(failing === null ? [] : [`  Failing: ${failing}`]),
-    ...rebalanceLines(cluster.rebalance),
-    ...absentLines(cluster.brake, cluster.absent),
+    ...rebalanceStatusLines(cluster.rebalance),
+    ...absentMachineLines(cluster.brake, cluster.absent),
     ...hostsLines(cluster.hostsProblems),
   ];
   const ignored = cluster.ignoredByOlder ?? 'cordons and drains';

@@ -26,7 +26,7 @@ export function drainPlanLines(
 }
 
 /** Returns a line with the blocker of a drain or reboot, or no line if it can begin. */
-export function obstacleLines(
+export function drainBlockerLines(
   what: 'drain' | 'reboot',
   { obstacle = null }: DrainBody,
   nameOf: (id: string) => string,

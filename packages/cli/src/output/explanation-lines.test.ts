@@ -1,7 +1,7 @@
 import type { MachineVerdict } from '@muster/core';
 import type { ExplanationBody } from '@muster/protocol';
 import { explanationLines } from './explanation-lines.ts';
-import { machineLabels } from './machine-label.ts';
+import { machineLabeler } from './machine-label.ts';
 
 const id = (n: number): string => n.toString(16).padStart(8, '0').padEnd(32, '0');
 const many = (
@@ -24,7 +24,7 @@ function lines(more: Partial<ExplanationBody>, full = false): string[] {
     machines: [],
     ...more,
   };
-  const machineOf = machineLabels([{ id: id(1), address: '10.0.0.1' }], full);
+  const machineOf = machineLabeler([{ id: id(1), address: '10.0.0.1' }], full);
   return explanationLines(explanation, { machineOf, full, hasColour: false });
 }
 

@@ -2,14 +2,14 @@ import { groupReasons, groupText, verdicts } from '@muster/core';
 import type { ExplanationBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
-import type { Cell } from './table.ts';
+import type { TableCell } from './table.ts';
 
 /** Up to this many machines with the same reason get a line each. More share one line. */
 const maxSeparateLines = 3;
 /** The maximum number of table rows without --full. */
 const maxRows = 20;
 
-export interface LineOptions {
+interface ExplanationStyle {
   readonly machineOf: (id: string) => string;
   /** Whether each machine gets a line of its own. */
   readonly full: boolean;
@@ -19,7 +19,7 @@ export interface LineOptions {
 /** Formats the output of `musterctl explain`: a summary, notes, and a table of machines. */
 export function explanationLines(
   { unit, status, reason, notes, machines }: ExplanationBody,
-  { machineOf, full, hasColour }: LineOptions,
+  { machineOf, full, hasColour }: ExplanationStyle,
 ): string[] {
   const state = status === 'template' ? 'a template' : status;
   const summary = [`${unit} is ${state}: ${reason}`, ...notes.map((note) => `  note: ${note}`)];
@@ -52,11 +52,11 @@ interface Row {
   readonly machines: number;
 }
 
-function coloured([machine = '', verdict = '', reason = '']: readonly string[]): Cell[] {
+function coloured([machine = '', verdict = '', reason = '']: readonly string[]): TableCell[] {
   return [machine, verdictCell(verdict), reason];
 }
 
-function verdictCell(verdict: string): Cell {
+function verdictCell(verdict: string): TableCell {
   switch (verdict) {
     case 'holds':
     case 'takes':

@@ -1,11 +1,15 @@
 import fc from 'fast-check';
-import { expandRanges } from '../args/expand-ranges.ts';
-import { foldNames, nameList } from './fold-names.ts';
+import { expandBraces } from '../args/expand-braces.ts';
+import { foldInstanceNames, shortNameList } from './fold-names.ts';
 
 test('instances are folded in the order of their numbers', () => {
-  const names = expandRanges('web@{,10,11,2,9,blue}.service');
-  expect(foldNames(names)).toEqual(['web@.service', 'web@{9..11}.service', 'web@{2,blue}.service']);
-  expect(nameList(names, 1)).toBe('web@.service and 5 more');
+  const names = expandBraces('web@{,10,11,2,9,blue}.service');
+  expect(foldInstanceNames(names)).toEqual([
+    'web@.service',
+    'web@{9..11}.service',
+    'web@{2,blue}.service',
+  ]);
+  expect(shortNameList(names, 1)).toBe('web@.service and 5 more');
 });
 
 test('folded names expand to the same names', () => {
@@ -14,7 +18,7 @@ test('folded names expand to the same names', () => {
     .tuple(fc.constantFrom('a', 'a@'), instance, fc.constantFrom('.service', '.timer'))
     .map((parts) => parts.join(''));
   const property = fc.property(fc.uniqueArray(name, { maxLength: 50, size: 'max' }), (names) => {
-    expect(foldNames(names).flatMap(expandRanges).sort()).toEqual(names.toSorted());
+    expect(foldInstanceNames(names).flatMap(expandBraces).sort()).toEqual(names.toSorted());
   });
   fc.assert(property, { seed: 1 });
 });

@@ -4,12 +4,12 @@ import { groupBy, templateOf } from '@muster/core';
  * Joins the instances of a template as a shell would expand them: `web@{1..5}.service` and
  * `web@{7,blue}.service`. Other names stay as they are.
  */
-export function foldNames(names: readonly string[]): string[] {
+export function foldInstanceNames(names: readonly string[]): string[] {
   return foldsOf(names).map(({ text }) => text);
 }
 
 /** Joins folded names into one phrase, which ends in "and N more" after the first `most`. */
-export function nameList(names: readonly string[], most = 3): string {
+export function shortNameList(names: readonly string[], most = 3): string {
   const folds = foldsOf(names);
   const shown = folds.slice(0, most).map(({ text }) => text);
   const more = folds.slice(most).reduce((sum, { count }) => sum + count, 0);
@@ -17,7 +17,7 @@ export function nameList(names: readonly string[], most = 3): string {
 }
 
 /** Groups items by a key, in the order in which the keys first appear. */
-export function groupsOf<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
+export function groupInOrder<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
   return [...groupBy(items, keyOf).values()];
 }
 
@@ -31,7 +31,7 @@ interface Fold {
 const mostWords = 6;
 
 function foldsOf(names: readonly string[]): Fold[] {
-  return groupsOf(names, (name) => templateOf(name) ?? `/${name}`).flatMap((group) => {
+  return groupInOrder(names, (name) => templateOf(name) ?? `/${name}`).flatMap((group) => {
     const [first] = group;
     if (group.length === 1) return [{ text: first, count: 1 }];
     const prefix = first.slice(0, first.indexOf('@') + 1);

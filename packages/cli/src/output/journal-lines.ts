@@ -1,7 +1,7 @@
 import type { JournalEntry, JournalLine } from '@muster/protocol';
-import { localDay, localIso, localMinute } from './time-text.ts';
+import { formatLocalDate, formatLocalDateTime, formatLocalIso } from './time-text.ts';
 
-export const mergedFormats = ['short', 'short-iso', 'cat', 'json'];
+export const mergedJournalFormats = ['short', 'short-iso', 'cat', 'json'];
 
 const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
@@ -9,7 +9,7 @@ const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 const colourCode = /\x1b\[[\d;]*m/g;
 
 /** Formats an entry like journalctl, in the local time zone. */
-export function entryText(
+export function formatJournalEntry(
   { at, fields, machine }: JournalEntry,
   format: string,
   host: string,
@@ -34,7 +34,7 @@ export function entryText(
   return head + lines.join(`\n${' '.repeat(Math.min(head.length, 100))}`);
 }
 
-export function missingText(
+export function missingJournalMessage(
   { units, leftAt, code, message }: Extract<JournalLine, { type: 'missing' }>,
   host: string,
   now: number,
@@ -43,7 +43,7 @@ export function missingText(
   const stay =
     leftAt === null
       ? `has ${names}`
-      : `had ${names} until ${localMinute(leftAt).replace(`${localDay(now)} `, '')}`;
+      : `had ${names} until ${formatLocalDateTime(leftAt).replace(`${formatLocalDate(now)} `, '')}`;
   const isSilent = code === 'machine-silent' || code === 'machine-absent';
   return escaped(
     `warning: ${host} ${stay}${isSilent ? ' and does not answer' : `, but ${message}`}`,
@@ -67,7 +67,7 @@ function hex(character: string): string {
 }
 
 function timeText(ms: number, format: string): string {
-  const iso = localIso(ms);
+  const iso = formatLocalIso(ms);
   if (format !== 'short') return iso.replace(/\.\d+/, '');
   return `${months[new Date(ms).getMonth()]} ${iso.slice(8, 19).replace('T', ' ')}`;
 }

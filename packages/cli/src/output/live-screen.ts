@@ -18,7 +18,7 @@ export function openScreen(out: NodeJS.WriteStream): LiveScreen {
   let shown: readonly string[] = [];
   let height = 0;
   const draw = (lines: readonly string[]): void => {
-    const fitting = fit(lines, out.rows);
+    const fitting = fitToScreenHeight(lines, out.rows);
     const text = fitting.map((line) => `\r${wipeLine}${line}\n`).join('');
     out.write(`${up(height)}${noWrap}${text}${wipeBelow}${wrap}`);
     shown = lines;
@@ -35,7 +35,7 @@ export function openScreen(out: NodeJS.WriteStream): LiveScreen {
 }
 
 /** Truncates lines to a terminal of `rows` rows (0 if unknown), leaving one for the cursor. */
-export function fit(lines: readonly string[], rows: number): readonly string[] {
+export function fitToScreenHeight(lines: readonly string[], rows: number): readonly string[] {
   const available = Math.max(2, (rows > 0 ? rows : 24) - 1);
   if (lines.length <= available) return lines;
   const kept = lines.slice(0, available - 1);

@@ -1,7 +1,7 @@
 let hostNames: ReadonlyMap<string, string> = new Map();
 
 /** Sets the host names that `machineLabel` shows instead of short ids, for the whole process. */
-export function labelMachinesBy(names: ReadonlyMap<string, string>): void {
+export function setMachineHostNames(names: ReadonlyMap<string, string>): void {
   hostNames = names;
 }
 
@@ -12,7 +12,7 @@ export function machineLabel(id: string, address: string | null, full: boolean):
 }
 
 /** Returns a function that formats machine ids. An absent machine is shown without an address. */
-export function machineLabels(
+export function machineLabeler(
   machines: readonly { readonly id: string; readonly address: string | null }[],
   full: boolean,
 ): (id: string) => string {

@@ -9,7 +9,7 @@ export function shorten(text: string, width: number): string {
 }
 
 /** Returns `1 unit` or `2 units`. */
-export function counted(count: number, noun: string): string {
+export function pluralize(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 

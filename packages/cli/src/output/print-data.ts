@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 import type { Terminal } from './terminal.ts';
 
-export interface DataOptions {
+export interface OutputOptions {
   readonly output: 'text' | 'json' | 'yaml';
 }
 
@@ -11,7 +11,7 @@ export function outputOption(formats: readonly string[], description = 'output f
 }
 
 /** The option -o of verbs that print text rather than a table. */
-export function dataOption(): Option {
+export function formatOption(): Option {
   return outputOption(['text', 'json', 'yaml']);
 }
 
@@ -25,7 +25,7 @@ export async function printData(
 }
 
 /** Returns a function that prints each report as one line of JSON or as one YAML list item. */
-export async function reportPrinter(
+export async function jsonOrYamlItemPrinter(
   terminal: Terminal,
   format: 'json' | 'yaml',
 ): Promise<(report: object) => void> {

@@ -1,12 +1,12 @@
 import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
+import { machineLabeler } from './machine-label.ts';
 import { formatTable } from './table.ts';
-import { machineLabels } from './machine-label.ts';
 
 type Move = RebalancePlanBody['moves'][number];
 type MachineOf = (id: string) => string;
 
 /** Formats moves as a table. */
-export function moveLines(
+export function moveTableLines(
   moves: readonly Move[],
   { machineOf, hasColour }: { readonly machineOf: MachineOf; readonly hasColour: boolean },
 ): string[] {
@@ -20,12 +20,12 @@ export function moveLines(
   return formatTable(['UNIT', 'FROM', 'TO', 'ORDER', 'REASON'], rows, hasColour);
 }
 
-export function movingLine(move: Move, machineOf: MachineOf): string {
+export function moveStartedLine(move: Move, machineOf: MachineOf): string {
   return `Moving ${unitsInWords(move)} from ${machineOf(move.from)} to ${machineOf(move.to)}`;
 }
 
 /** The part of `musterctl status` about a rebalance. */
-export function rebalanceLines(rebalance: RebalanceBody | null): string[] {
+export function rebalanceStatusLines(rebalance: RebalanceBody | null): string[] {
   if (rebalance === null) return [];
   const { origin, limit, moved, moves, end } = rebalance;
   if (end?.type === 'failed' && moves.length === 0) {
@@ -35,7 +35,7 @@ export function rebalanceLines(rebalance: RebalanceBody | null): string[] {
   const why = end === null ? '' : ` (no more are begun: ${end.reason})`;
   return [
     `  Rebalance: ${moved}${of} moves made, ${moves.length} under way${why}; asked for by ${origin.by}`,
-    ...moves.map((move) => `    ${movingLine(move, machineLabels([], false))}`),
+    ...moves.map((move) => `    ${moveStartedLine(move, machineLabeler([], false))}`),
   ];
 }
 

@@ -1,7 +1,7 @@
 type Colour = 'green' | 'red' | 'yellow';
 
 /** A table cell, with a colour if the text needs attention. */
-export type Cell = string | { readonly text: string; readonly colour: Colour };
+export type TableCell = string | { readonly text: string; readonly colour: Colour };
 
 const codes: Readonly<Record<Colour, number>> = { green: 32, red: 31, yellow: 33 };
 
@@ -11,7 +11,7 @@ const codes: Readonly<Record<Colour, number>> = { green: 32, red: 31, yellow: 33
  */
 export function formatTable(
   header: readonly string[] | null,
-  rows: readonly (readonly Cell[])[],
+  rows: readonly (readonly TableCell[])[],
   hasColour: boolean,
 ): string[] {
   const all = header === null ? rows : [header, ...rows];
@@ -33,12 +33,12 @@ export function formatTable(
   });
 }
 
-export function cellText(cell: Cell): string {
+export function cellText(cell: TableCell): string {
   return typeof cell === 'string' ? cell : cell.text;
 }
 
 /** Returns the text in its colour, padded to the width. */
-export function paintCell(cell: Cell, width: number, hasColour: boolean): string {
+export function paintCell(cell: TableCell, width: number, hasColour: boolean): string {
   const text = cellText(cell);
   if (typeof cell === 'string' || !hasColour) return text.padEnd(width);
   const padding = ' '.repeat(Math.max(0, width - text.length));

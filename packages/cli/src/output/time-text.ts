@@ -10,16 +10,16 @@ export function ageText(at: number | null, now: number): string {
 }
 
 /** Formats ms since the epoch as `2026-12-18 14:05`, in the local time zone. */
-export function localMinute(ms: number): string {
-  return localIso(ms).slice(0, 16).replace('T', ' ');
+export function formatLocalDateTime(ms: number): string {
+  return formatLocalIso(ms).slice(0, 16).replace('T', ' ');
 }
 
-export function localDay(ms: number): string {
-  return localMinute(ms).slice(0, 10);
+export function formatLocalDate(ms: number): string {
+  return formatLocalDateTime(ms).slice(0, 10);
 }
 
 /** Formats ms since the epoch as `2026-12-18T14:05:09.123+01:00`, in the local time zone. */
-export function localIso(ms: number): string {
+export function formatLocalIso(ms: number): string {
   const aheadMs = -new Date(ms).getTimezoneOffset() * 60_000;
   const offset = new Date(Math.abs(aheadMs)).toISOString().slice(11, 16);
   return `${new Date(ms + aheadMs).toISOString().slice(0, -1)}${aheadMs < 0 ? '-' : '+'}${offset}`;

@@ -1,21 +1,21 @@
 import type { Command } from 'commander';
 import { parseCount } from '../args/option-values.ts';
 import type { Context } from '../connection/context.ts';
-import { outputOption, reportPrinter } from '../output/print-data.ts';
-import { dataReporter, nameReporter } from './data-reporter.ts';
+import { jsonOrYamlItemPrinter, outputOption } from '../output/print-data.ts';
+import { structuredReporter, unitNameReporter } from './data-reporter.ts';
 import { fleetctlReporter } from './fleetctl-reporter.ts';
-import type { WaitOptions } from './follow.ts';
+import type { WaitOptions } from './poll-operation.ts';
 import { textReporter } from './text-reporter.ts';
 import type { UnitReporter } from './unit-reporter.ts';
 
-export interface ReportOptions {
+export interface UnitReportOptions {
   readonly output: 'text' | 'json' | 'yaml' | 'name';
   /** The option --replace, which only verbs that accept unit files have. */
   readonly replace?: boolean;
 }
 
 /** Adds the option -o to verbs that change units. */
-export function withReportOption(command: Command): Command {
+export function withReportFormatOption(command: Command): Command {
   return command.addOption(
     outputOption(
       ['text', 'json', 'yaml', 'name'],
@@ -26,18 +26,18 @@ export function withReportOption(command: Command): Command {
 
 export async function openReporter(
   { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
-  { output, replace = false }: ReportOptions,
+  { output, replace = false }: UnitReportOptions,
 ): Promise<UnitReporter> {
   const text =
     programName === 'fleetctl'
       ? fleetctlReporter(terminal, replace)
       : textReporter(terminal, replace);
   if (output === 'text') return text;
-  if (output === 'name') return nameReporter(terminal, text);
-  return dataReporter(await reportPrinter(terminal, output));
+  if (output === 'name') return unitNameReporter(terminal, text);
+  return structuredReporter(await jsonOrYamlItemPrinter(terminal, output));
 }
 
-export interface BlockOptions extends ReportOptions, WaitOptions {
+export interface UnitWaitOptions extends UnitReportOptions, WaitOptions {
   /** The timeout for waiting, in attempts of 2 seconds each, as in fleetctl. 0 means no timeout. */
   readonly blockAttempts: number;
 }
@@ -46,8 +46,8 @@ export interface BlockOptions extends ReportOptions, WaitOptions {
 const attemptMs = 2000;
 
 /** Adds the options of all commands that wait. */
-export function withBlockOptions(command: Command): Command {
-  return withReportOption(command)
+export function withUnitWaitOptions(command: Command): Command {
+  return withReportFormatOption(command)
     .option('--no-block', 'do not wait for the result')
     .option(
       '--block-attempts <n>',
@@ -58,7 +58,7 @@ export function withBlockOptions(command: Command): Command {
 }
 
 /** Returns how long to wait in total; null means without limit. */
-export function waitLimitMs({
+export function waitTimeoutMs({
   blockAttempts = 0,
   timeout,
 }: WaitOptions & { readonly blockAttempts?: number }): number | null {

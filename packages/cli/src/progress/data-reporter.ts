@@ -23,7 +23,7 @@ interface UnitReport {
 }
 
 /** @param print - receives one report for each unit, whether it succeeds or fails */
-export function dataReporter(print: (report: UnitReport) => void): UnitReporter {
+export function structuredReporter(print: (report: UnitReport) => void): UnitReporter {
   return {
     stored: ({ name, result }, { isOnly }) => {
       if (isOnly && result !== 'conflict') print({ unit: name, result });
@@ -54,8 +54,8 @@ export function dataReporter(print: (report: UnitReport) => void): UnitReporter 
 }
 
 /** Prints the names of units that succeed, and problems as text. */
-export function nameReporter(terminal: Terminal, text: UnitReporter): UnitReporter {
-  const names = dataReporter(({ unit }) => terminal.print(unit));
+export function unitNameReporter(terminal: Terminal, text: UnitReporter): UnitReporter {
+  const names = structuredReporter(({ unit }) => terminal.print(unit));
   return {
     ...text,
     stored: (unit, options) => names.stored(unit, options),

@@ -2,8 +2,8 @@ import type { ApiClient } from '@muster/client';
 import type { DrainBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { followToEnd, messageIntervalMs, politePauseMs } from './follow.ts';
-import type { WaitContext } from './follow.ts';
+import { adaptivePollPauseMs, messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import type { WaitContext } from './poll-operation.ts';
 
 /** Poll faster for this long, because most drains finish quickly and a pause would be noticed. */
 const shortDrainMs = 10_000;
@@ -29,12 +29,12 @@ export function waitForDrain(client: ApiClient, waiting: Waiting): Promise<Drain
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
   const shortUntil = performance.now() + shortDrainMs;
   let toGo = 0;
-  return followToEnd({
+  return pollOperationOrThrow({
     pauseMs: (tookMs) => {
-      if (toGo >= manyUnits) return politePauseMs(tookMs, longPauseMs);
-      return politePauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined);
+      if (toGo >= manyUnits) return adaptivePollPauseMs(tookMs, longPauseMs);
+      return adaptivePollPauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined);
     },
-    throwsAtLimit: true,
+    throwsOnTimeout: true,
     ...waiting,
     ask: () => client.drainStatus(machine, { afterRevision: revision }),
     isOver: (drain) => {

@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
 import type { RestoreBody } from '@muster/protocol';
-import { followToEnd } from './follow.ts';
-import type { WaitContext } from './follow.ts';
+import { pollOperationOrThrow } from './poll-operation.ts';
+import type { WaitContext } from './poll-operation.ts';
 
-export function isOnHold({ restore }: RestoreBody): boolean {
+export function isRestoreOnHold({ restore }: RestoreBody): boolean {
   return restore !== null && restore.hold !== 'over';
 }
 
@@ -12,11 +12,14 @@ export function isOnHold({ restore }: RestoreBody): boolean {
  * @throws {OperationError} on a timeout
  * @throws {InterruptedError}
  */
-export function waitForEndOfHold(client: ApiClient, waiting: WaitContext): Promise<RestoreBody> {
-  return followToEnd({
+export function waitForEndOfRestoreHold(
+  client: ApiClient,
+  waiting: WaitContext,
+): Promise<RestoreBody> {
+  return pollOperationOrThrow({
     ...waiting,
     ask: (known, signal) => client.restoreAfter(known, signal),
-    isOver: (answer) => !isOnHold(answer),
+    isOver: (answer) => !isRestoreOnHold(answer),
     timedOut: () => `the hold is not over after ${waiting.timeout} s; "musterctl status" says why`,
     goesOn: 'the hold ends when the restore is accepted',
   });

@@ -2,8 +2,8 @@ import { some } from '@muster/core';
 import type { RestartsBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
-import { followToEnd, messageIntervalMs } from './follow.ts';
-import type { Waiting } from './wait-for-restarts.ts';
+import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import type { RestartWaitContext } from './wait-for-restarts.ts';
 
 type Loading = NonNullable<RestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
@@ -16,11 +16,11 @@ export const proxyTimeoutSeconds = 75;
  * @throws {OperationError} if a proxy rejects the credential, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForProxies(name: string, waiting: Waiting): Promise<void> {
+export async function waitForProxies(name: string, waiting: RestartWaitContext): Promise<void> {
   const { revision, print, terminal, timeout = proxyTimeoutSeconds } = waiting;
   let status = 'waiting for musterd';
   let saidAt = performance.now();
-  await followToEnd({
+  await pollOperationOrThrow({
     ...waiting,
     timeout,
     isOver: ({ proxy }) => {

@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
 import type { RebalanceBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { movingLine } from '../output/rebalance-lines.ts';
-import { followToEnd } from './follow.ts';
-import type { WaitContext } from './follow.ts';
+import { moveStartedLine } from '../output/rebalance-lines.ts';
+import { pollOperationOrThrow } from './poll-operation.ts';
+import type { WaitContext } from './poll-operation.ts';
 
 type End = RebalanceBody['end'];
 
@@ -21,8 +21,8 @@ export async function waitForRebalance(client: ApiClient, waiting: Waiting): Pro
   const { machineOf, printLine, timeout } = waiting;
   const printed = new Set<string>();
   const seen: { revision: number; end: End } = { revision: waiting.revision, end: null };
-  await followToEnd({
-    throwsAtLimit: true,
+  await pollOperationOrThrow({
+    throwsOnTimeout: true,
     ...waiting,
     ask: async (known, signal) => {
       const answer = await client.rebalanceAfter(known, signal);
@@ -35,7 +35,7 @@ export async function waitForRebalance(client: ApiClient, waiting: Waiting): Pro
       if (rebalance === null) return true;
       Object.assign(seen, { revision, end: rebalance.end });
       for (const move of rebalance.moves) {
-        const line = movingLine(move, machineOf);
+        const line = moveStartedLine(move, machineOf);
         if (!printed.has(line)) printLine(line);
         printed.add(line);
       }

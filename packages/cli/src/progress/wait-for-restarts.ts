@@ -1,11 +1,11 @@
 import type { RestartsBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
-import { followToEnd, messageIntervalMs } from './follow.ts';
-import type { WaitContext } from './follow.ts';
+import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import type { WaitContext } from './poll-operation.ts';
 import { RestartProgress } from './restart-progress.ts';
 
-export interface Waiting extends WaitContext {
+export interface RestartWaitContext extends WaitContext {
   readonly ask: () => Promise<RestartsBody>;
   readonly print: (line: string) => void;
 }
@@ -15,7 +15,7 @@ export interface Waiting extends WaitContext {
  * @throws {OperationError} if a unit fails, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForRestarts(waiting: Waiting): Promise<void> {
+export async function waitForRestarts(waiting: RestartWaitContext): Promise<void> {
   const { print, terminal, timeout } = waiting;
   const progress = new RestartProgress();
   let status = 'waiting for musterd';
@@ -27,7 +27,7 @@ export async function waitForRestarts(waiting: Waiting): Promise<void> {
     terminal.printError(status);
     saidAt = performance.now();
   };
-  await followToEnd({
+  await pollOperationOrThrow({
     ...waiting,
     isOver: ({ copies, rollback }) => {
       if (rollback !== undefined) {

@@ -2,28 +2,28 @@ import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { AppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/api-errors.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { storeWithTrees } from '../files/file-binder.ts';
+import { storeAfterTreeUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
-import { nameList } from '../output/fold-names.ts';
+import { shortNameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { counted, printable } from '../output/plain-text.ts';
+import { pluralize, printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
-import { heldNotice } from '../units/change-units.ts';
-import { FailedRuns, stuckText } from './failed-runs.ts';
+import { restoreHoldNotice } from '../units/change-units.ts';
+import { FailureLogCache, stuckMessage } from './failure-logs.ts';
 import type { LocatedPlan } from './located-plan.ts';
-import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
-import type { Planned, ProjectChange } from './plan-project.ts';
+import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
+import type { FetchedPlan, ProjectChange } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
-import { sourceText } from './rollout-lines.ts';
+import { revisionSourceText } from './rollout-lines.ts';
 import { RolloutProgress } from './rollout-progress.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutEnd } from './wait-for-rollout.ts';
 import { waitForRoutes } from './wait-for-routes.ts';
 
 /** Everything that the steps of one apply share. */
-interface Apply extends Context, ProjectChange, Planned {
+interface Apply extends Context, ProjectChange, FetchedPlan {
   readonly client: ApiClient;
   readonly options: ApplyOptions;
 }
@@ -52,15 +52,15 @@ export async function applyProject(
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
     // Re-upload trees that the cluster has lost. No unit changes, so no confirmation is needed.
-    await storeWithTrees(sender, change.trees, async () => {});
+    await storeAfterTreeUpload(sender, change.trees, async () => {});
     return followUnfinished(apply);
   }
   await ask(apply);
-  const applied = await storeWithTrees(sender, change.trees, () => store(apply)).catch(
+  const applied = await storeAfterTreeUpload(sender, change.trees, () => store(apply)).catch(
     (error: unknown) => refused(apply, error),
   );
   if (block) return followRollout(apply, applied);
-  if (isHeld) terminal.printError(heldNotice);
+  if (isHeld) terminal.printError(restoreHoldNotice);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
     `Revision ${applied.number} is stored. \`${programName} rollout ${project}\` shows how far it is.`,
@@ -73,7 +73,7 @@ async function assertAccepted(apply: Apply): Promise<void> {
   const isOther = options.plan !== undefined && options.plan !== plan.id;
   if (!isOther && plan.refusals.length === 0) return;
   await printResult(apply, 'refused');
-  printRefusals(terminal, apply);
+  printPlanRefusals(terminal, apply);
   const why = isOther ? `the plan is now ${plan.id}, not "${options.plan}": ` : '';
   throw new OperationError(printable(`${why}nothing was changed`));
 }
@@ -84,7 +84,7 @@ async function ask(apply: Apply): Promise<void> {
   // Without a terminal, an undo that destroys nothing needs no --yes, as it is for emergencies.
   if (!terminal.canPrompt && request.undo !== undefined && destroyedBy(plan) === 0) return;
   if (terminal.canPrompt && options.output !== 'text') printPlan(terminal, apply, options);
-  const units = counted(destroyedBy(plan), 'unit');
+  const units = pluralize(destroyedBy(plan), 'unit');
   const question =
     request.destroy === true
       ? `Destroy ${project} with ${units} and its history?`
@@ -102,7 +102,7 @@ async function store(apply: Apply): Promise<AppliedBody> {
   try {
     return await client.applyProject(project, { ...request, base: plan.base, plan: plan.id });
   } catch (error) {
-    if (isUnavailable(error)) {
+    if (isUnavailableError(error)) {
       throw new UnreachableError(
         `${error.message}; \`${programName} rollout\` shows whether revision ${plan.number} was stored`,
       );
@@ -114,9 +114,9 @@ async function store(apply: Apply): Promise<AppliedBody> {
 }
 
 async function refused(apply: Apply, error: unknown): Promise<never> {
-  if (isUnavailable(error)) throw error;
+  if (isUnavailableError(error)) throw error;
   await printResult(apply, 'refused');
-  return explainRefusal(apply.terminal, apply.locator, error);
+  return throwUnitErrors(apply.terminal, apply.locator, error);
 }
 
 /** Waits for an earlier rollout, so that a repeated apply does not report success too early. */
@@ -142,14 +142,14 @@ export async function followRollout(
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
   const isDestroying = apply.request.destroy === true;
-  const runs = new FailedRuns(client);
+  const runs = new FailureLogCache(client);
   const progress = isText ? new RolloutProgress(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
     const units = new Set(plan.changes.map(({ unit }) => unit));
     if (await untilServed(apply, end.rollout)) {
-      const warning = await cutRequestsWarning(client, units, revision);
+      const warning = await droppedRequestsWarning(client, units, revision);
       if (warning !== null) terminal.printError(printable(warning));
     }
   }
@@ -188,11 +188,11 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
   }
   if (rollout === null) return `${project} was destroyed before revision ${number} was done`;
   if (result === 'superseded') {
-    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
+    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${revisionSourceText(rollout)}, which ${rollout.origin.by} applied`;
   }
   // Suggest --prune, because newly added units survive an undo and could block the restored ones.
   const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
-  return stuckText(rollout, programName, needsPrune);
+  return stuckMessage(rollout, programName, needsPrune);
 }
 
 /** Prints the final result for -o json or yaml. It prints nothing for text output. */
@@ -207,7 +207,7 @@ async function printResult(
 const eventsTimeoutMs = 5_000;
 
 /** Returns a warning if stopping any of these units cut off requests since an etcd revision. */
-export async function cutRequestsWarning(
+async function droppedRequestsWarning(
   client: Pick<ApiClient, 'events'>,
   units: ReadonlySet<string>,
   revision: number,
@@ -221,5 +221,5 @@ export async function cutRequestsWarning(
     // The warning is optional, and an older musterd does not know this event type.
   }
   if (cut.size === 0) return null;
-  return `warning: ${nameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;
+  return `warning: ${shortNameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;
 }

@@ -1,8 +1,8 @@
 import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
-import type { TreeChange, TreePair } from '../file-changes/compare-trees.ts';
+import type { TreeChange, TreeDigestPair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
-export interface Place {
+interface PlanFileLocation {
   /** Null if there is no local file, as for a removed option or in an undo. */
   readonly path: string | null;
   /** The line, counted from 1, or null for the whole file. */
@@ -12,21 +12,21 @@ export interface Place {
 type OptionChange = UnitChangeBody['options'][number];
 
 /** Maps positions in the merged texts that musterd sees back to the user's files and lines. */
-export interface Locator {
+export interface FileLocator {
   /** @param line - a line of the text that was sent, or null for the unit file as a whole */
-  ofLine(unit: string, line: number | null): Place;
+  ofLine(unit: string, line: number | null): PlanFileLocation;
   /** Finds the option that a message names, or else the unit file. */
-  ofMessage(unit: string, message: string): Place;
-  ofOption(unit: string, option: OptionChange): Place;
+  ofMessage(unit: string, message: string): PlanFileLocation;
+  ofOption(unit: string, option: OptionChange): PlanFileLocation;
 }
 
-export type LocatedOption = OptionChange & Place;
+export type LocatedOption = OptionChange & PlanFileLocation;
 
 export interface LocatedChange extends Omit<UnitChangeBody, 'options'> {
   readonly path: string | null;
   readonly options: readonly LocatedOption[];
   /** The destinations whose files change, if any. The plan's `trees` has the details. */
-  readonly trees?: readonly TreePair[];
+  readonly trees?: readonly TreeDigestPair[];
 }
 
 /** A plan as `-o json` prints it. */
@@ -38,16 +38,16 @@ export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
   readonly bytesToSend?: number;
 }
 
-export const nowhere: Place = { path: null, line: null };
+export const unknownLocation: PlanFileLocation = { path: null, line: null };
 
 /** A locator that finds nothing, for changes that do not come from a directory. */
-export const withoutFiles: Locator = {
-  ofLine: () => nowhere,
-  ofMessage: () => nowhere,
-  ofOption: () => nowhere,
+export const nullLocator: FileLocator = {
+  ofLine: () => unknownLocation,
+  ofMessage: () => unknownLocation,
+  ofOption: () => unknownLocation,
 };
 
-export function locatePlan(plan: ProjectPlanBody, locator: Locator): LocatedPlan {
+export function addFileLocations(plan: ProjectPlanBody, locator: FileLocator): LocatedPlan {
   const changes = plan.changes.map((change) => ({
     ...change,
     path: locator.ofLine(change.unit, null).path,
@@ -57,6 +57,6 @@ export function locatePlan(plan: ProjectPlanBody, locator: Locator): LocatedPlan
 }
 
 /** Formats a place such as `units/web.service:12`. */
-export function placeText({ path, line }: Place): string | null {
+export function formatLocation({ path, line }: PlanFileLocation): string | null {
   return path === null || line === null ? path : `${path}:${line}`;
 }

@@ -1,6 +1,6 @@
-import { commonLength, excerpt } from '../output/excerpt.ts';
+import { commonPrefixLength, excerptAroundDifference } from '../output/excerpt.ts';
 import { printable, shorten } from '../output/plain-text.ts';
-import { placeText } from './located-plan.ts';
+import { formatLocation } from './located-plan.ts';
 import type { LocatedOption } from './located-plan.ts';
 
 /** A change up to this many characters is shown on one line, as `old -> new`. */
@@ -12,16 +12,22 @@ const mostValues = 5;
  * Formats an option change as `[Service] MemoryMax=1G -> 2G`. Long or multiple values get one line
  * for each removed (`-`) or added (`+`) value.
  */
-export function optionLines(
+export function optionChangeLines(
   option: LocatedOption,
   { isFull, isRestarted }: { readonly isFull: boolean; readonly isRestarted: boolean },
 ): string[] {
   const name = shorten(`[${option.section}] ${option.name}=`, isFull ? Infinity : valueWidth);
-  const notes = [placeText(option), isRestarted && !option.needsRestart ? 'needs no restart' : null]
+  const notes = [
+    formatLocation(option),
+    isRestarted && !option.needsRestart ? 'needs no restart' : null,
+  ]
     .filter((note) => note !== null)
     .join(', ');
   const end = notes === '' ? '' : `  (${notes})`;
-  const { gone, come } = changedValues(option.before.map(printable), option.after.map(printable));
+  const { gone, come } = diffOptionValues(
+    option.before.map(printable),
+    option.after.map(printable),
+  );
   if (gone.length + come.length === 0) return [`${name} has moved within the file${end}`];
   if (gone.length <= 1 && come.length <= 1) {
     const line = `${name}${changeText(gone[0], come[0])}`;
@@ -31,7 +37,7 @@ export function optionLines(
     if (isFull) return values.map((value) => `  ${sign} ${value}`);
     const shown = values
       .slice(0, mostValues)
-      .map((value, i) => excerpt(value, others[i] ?? '', valueWidth));
+      .map((value, i) => excerptAroundDifference(value, others[i] ?? '', valueWidth));
     if (values.length > mostValues) shown.push(`… and ${values.length - mostValues} more`);
     return shown.map((value) => `  ${sign} ${value}`);
   };
@@ -44,12 +50,12 @@ function changeText(gone: string | undefined, come: string | undefined): string 
 }
 
 /** Strips the common prefix and suffix of two lists. Equal values in between stay, for order. */
-export function changedValues(
+export function diffOptionValues(
   before: readonly string[],
   after: readonly string[],
 ): { start: number; gone: string[]; come: string[] } {
-  const start = commonLength(before, after);
-  const end = commonLength(before.slice(start).reverse(), after.slice(start).reverse());
+  const start = commonPrefixLength(before, after);
+  const end = commonPrefixLength(before.slice(start).reverse(), after.slice(start).reverse());
   const middle = (values: readonly string[]): string[] =>
     values.slice(start, values.length - end).map((value) => (value === '' ? '(empty)' : value));
   return { start, gone: middle(before), come: middle(after) };

@@ -2,8 +2,8 @@ import { parseIfValid, templateOf } from '@muster/core';
 import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectRequest } from '@muster/protocol';
-import type { TreePair } from '../file-changes/compare-trees.ts';
-import type { TreeAccess } from '../file-changes/read-changes.ts';
+import type { TreeDigestPair } from '../file-changes/compare-trees.ts';
+import type { TreeReaders } from '../file-changes/read-changes.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
 
 /** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
@@ -13,12 +13,12 @@ const detailsMs = 10_000;
 export async function withFileChanges(
   plan: LocatedPlan,
   { units = [] }: ProjectRequest,
-  access: Omit<TreeAccess, 'signal'>,
+  access: Omit<TreeReaders, 'signal'>,
 ): Promise<LocatedPlan> {
   const texts = new Map(units.map(({ name, file }) => [name, file]));
-  const ofText = new Map<string, TreePair[]>();
-  const pairsOf = ({ unit, action, options }: LocatedChange): TreePair[] => {
-    if (action !== 'create') return treePairs(options);
+  const ofText = new Map<string, TreeDigestPair[]>();
+  const pairsOf = ({ unit, action, options }: LocatedChange): TreeDigestPair[] => {
+    if (action !== 'create') return changedTreePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
     if (!mayHaveTrees(text)) return [];
     const pairs = ofText.get(text) ?? pairsOfNew(text);
@@ -37,7 +37,7 @@ export async function withFileChanges(
 }
 
 /** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
-export function withoutContents(plan: LocatedPlan): LocatedPlan {
+export function redactPlanContents(plan: LocatedPlan): LocatedPlan {
   const changes = plan.changes.map((change) => ({
     ...change,
     options: change.options.map((option) => ({
@@ -56,9 +56,11 @@ export function withoutContents(plan: LocatedPlan): LocatedPlan {
   return { ...plan, changes, ...(trees && { trees }) };
 }
 
-function pairsOfNew(text: string): TreePair[] {
+function pairsOfNew(text: string): TreeDigestPair[] {
   const options = parseIfValid(text)?.options ?? [];
-  return treePairs(options.map(({ section, value }) => ({ section, before: [], after: [value] })));
+  return changedTreePairs(
+    options.map(({ section, value }) => ({ section, before: [], after: [value] })),
+  );
 }
 
 interface OptionValues {
@@ -68,7 +70,7 @@ interface OptionValues {
 }
 
 /** Extracts the old and new tree of each destination from the changed options of a unit. */
-export function treePairs(options: readonly OptionValues[]): TreePair[] {
+export function changedTreePairs(options: readonly OptionValues[]): TreeDigestPair[] {
   const lines = options.filter(({ section }) => section === filesSection);
   const olds = byPlace(lines.flatMap(({ before }) => before));
   const news = byPlace(lines.flatMap(({ after }) => after));

@@ -1,10 +1,10 @@
-import { expandRanges } from '../args/expand-ranges.ts';
+import { expandBraces } from '../args/expand-braces.ts';
 import type { LocatedChange, LocatedOption } from './located-plan.ts';
-import { optionLines } from './option-lines.ts';
-import { planLines, warningLines } from './plan-lines.ts';
+import { optionChangeLines } from './option-lines.ts';
+import { planLines, planWarningLines } from './plan-lines.ts';
 
 function changes(names: string, more: Partial<LocatedChange>): LocatedChange[] {
-  return expandRanges(`${names}.service`).map((unit) => ({
+  return expandBraces(`${names}.service`).map((unit) => ({
     unit,
     action: 'update',
     from: 'launched',
@@ -119,7 +119,7 @@ test('a long plan is grouped, but names what is destroyed or has no machine', ()
     changes('new{1..1000}', { action: 'create' }),
     changes('vast', { action: 'create', placement: { machines: [], reason: 'no room' } }),
     changes('old{1..40}', { action: 'destroy' }),
-    ...expandRanges('{1..50}').map((n) => changes(`u${n}`, { options: [option([], [n])] })),
+    ...expandBraces('{1..50}').map((n) => changes(`u${n}`, { options: [option([], [n])] })),
   ];
   const short = text(all);
   expect(short).toContain(
@@ -144,7 +144,7 @@ test.each([
   ['control characters', ['a'], ['\r\u202e'], 'a -> \\x0d\\u{202e}  (a:2)'],
   ['the end of a long value', [`${long}1`], [`${long}2`], `  (a:2)\n  - ${tail}1\n  + ${tail}2`],
 ])('an option shows %s', (_, before, after, shown) => {
-  const lines = optionLines(option(before, after), { isFull: false, isRestarted: true });
+  const lines = optionChangeLines(option(before, after), { isFull: false, isRestarted: true });
   expect(lines.join('\n')).toBe(`[Service] X=${shown}`);
 });
 
@@ -162,7 +162,7 @@ test('a plan says how the only instance is restarted, and why', () => {
 
 test('the instances of a template share one advice of a check', () => {
   const all = [...changes('web@{1..3}', { lacksCheck: true }), ...changes('db', {})];
-  expect(warningLines({ changes: all })).toEqual([
+  expect(planWarningLines({ changes: all })).toEqual([
     expect.stringMatching(/^note: web@\{1\.\.3\}\.service: with Check=\/up /),
   ]);
 });

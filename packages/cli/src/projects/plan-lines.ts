@@ -1,20 +1,20 @@
 import { templateOf } from '@muster/core';
 import { filesSection } from '@muster/core/files';
 import { treeChangeLines } from '../file-changes/change-lines.ts';
-import { pairKey } from '../file-changes/compare-trees.ts';
+import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
-import { foldNames, groupsOf, nameList } from '../output/fold-names.ts';
+import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { counted, printable, sizeText } from '../output/plain-text.ts';
+import { pluralize, printable, sizeText } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
-import { nowhere, placeText } from './located-plan.ts';
+import { formatLocation, unknownLocation } from './located-plan.ts';
 import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
-import { optionLines } from './option-lines.ts';
+import { optionChangeLines } from './option-lines.ts';
 import { planSections } from './plan-sections.ts';
 import type { PlanSection } from './plan-sections.ts';
 import { revisionHeading } from './rollout-lines.ts';
 
-export interface PlanStyle {
+interface PlanStyle {
   readonly machineOf: (id: string) => string;
   readonly hasColour: boolean;
   /** With --full, each unit has an entry of its own, and nothing is shortened. */
@@ -24,7 +24,7 @@ export interface PlanStyle {
 interface Style extends PlanStyle {
   /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
-  /** The tree changes not yet printed, by `pairKey`. Repeated ones are shown as "as above". */
+  /** The tree changes not yet printed, by `treePairKey`. Repeated ones are shown as "as above". */
   readonly unshownTrees: Map<string, TreeChange>;
 }
 
@@ -40,7 +40,7 @@ const lineWidth = 78;
 export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
   const partsOf = (isWhole: boolean): string[][] => {
-    const unshownTrees = new Map(plan.trees?.map((tree) => [pairKey(tree), tree]));
+    const unshownTrees = new Map(plan.trees?.map((tree) => [treePairKey(tree), tree]));
     const own = { ...style, isWhole, unshownTrees };
     return [
       ...sections.map((section) => sectionLines(section, own)),
@@ -59,16 +59,16 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
 }
 
 /** Returns each distinct warning with its units, and a note on units without a health check. */
-export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
+export function planWarningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
-  const warnings = groupsOf(all, ({ text }) => text).map((group) =>
-    printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
+  const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
+    printable(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
   const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true).map(({ unit }) => unit);
   if (unchecked.length === 0) return warnings;
   const advice =
     'with Check=/up or Check=tcp in [X-Fleet], a restart drops no request and a bad version is rolled back; Check=none hides this note';
-  return [...warnings, printable(`note: ${nameList(unchecked)}: ${advice}`)];
+  return [...warnings, printable(`note: ${shortNameList(unchecked)}: ${advice}`)];
 }
 
 function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
@@ -89,7 +89,7 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
   const shown = namesAll || style.isWhole ? entries : entries.slice(0, mostEntries);
   const lines = shown.flatMap((entry) => entryLines(entry, style, namesAll));
   const more = changes.length - shown.flat().length;
-  if (more > 0) lines.push(`… and ${counted(more, 'more unit')}`);
+  if (more > 0) lines.push(`… and ${pluralize(more, 'more unit')}`);
   const text = `${heading}:`;
   return [
     paintCell(colour === undefined ? text : { text, colour }, 0, style.hasColour),
@@ -100,13 +100,13 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
 /** Groups instances with the same change. A long section also groups unrelated units. */
 function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
   if (isFull) return changes.map((change) => [change]);
-  const byTemplate = groupsOf(
+  const byTemplate = groupInOrder(
     changes,
     (change) => `${templateOf(change.unit) ?? change.unit} ${signatureOf(change)}`,
   );
   if (byTemplate.length <= mostEntries) return byTemplate;
   const urgency = ([first]: Entry): number => Number(first.byHand !== null || isUnplaced(first));
-  return groupsOf(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
+  return groupInOrder(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
 }
 
 /** Returns a grouping key that ignores a change's unit name, file paths and machines. */
@@ -115,7 +115,7 @@ function signatureOf(change: LocatedChange): string {
     phrasesOf(change),
     change.byHand,
     change.inheritsFrom === undefined,
-    change.options.map((option) => ({ ...option, ...nowhere })),
+    change.options.map((option) => ({ ...option, ...unknownLocation })),
     change.trees,
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
   ]);
@@ -131,16 +131,16 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const { isWhole } = style;
   const units = entry.map(({ unit }) => unit);
   const names = namesAll
-    ? wrapList(foldNames(units))
-    : [nameList(units, isWhole ? Infinity : undefined)];
+    ? wrapList(foldInstanceNames(units))
+    : [shortNameList(units, isWhole ? Infinity : undefined)];
   const phrases = phrasesOf(first).join(', ');
   const hasFile = action === 'create' && path !== null && entry.every((c) => c.path === path);
   const options = sharedOptions(entry);
   const shown = isWhole ? options : options.slice(0, mostOptions);
   const more = options.length - shown.length;
   const details = [
-    ...shown.flatMap((option) => optionLines(option, { isFull: isWhole, isRestarted })),
-    ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
+    ...shown.flatMap((option) => optionChangeLines(option, { isFull: isWhole, isRestarted })),
+    ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
     ...treeLines(first, style),
     ...heirLines(entry, style),
     ...placementLines(entry, style),
@@ -156,17 +156,19 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
 /** Returns the changed options, restart causes first. Locations stay only if all units agree. */
 function sharedOptions(entry: Entry): LocatedOption[] {
   const isShared = (option: LocatedOption, i: number): boolean =>
-    entry.every(({ options }) => placeText(options[i] ?? nowhere) === placeText(option));
+    entry.every(
+      ({ options }) => formatLocation(options[i] ?? unknownLocation) === formatLocation(option),
+    );
   return entry[0].options
-    .map((option, i) => (isShared(option, i) ? option : { ...option, ...nowhere }))
+    .map((option, i) => (isShared(option, i) ? option : { ...option, ...unknownLocation }))
     .filter(({ section }) => section !== filesSection)
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
 }
 
 function treeLines({ trees = [] }: LocatedChange, { unshownTrees, isWhole }: Style): string[] {
   return trees.flatMap((pair) => {
-    const change = unshownTrees.get(pairKey(pair));
-    unshownTrees.delete(pairKey(pair));
+    const change = unshownTrees.get(treePairKey(pair));
+    unshownTrees.delete(treePairKey(pair));
     return change === undefined ? `${pair.place}: as above` : treeChangeLines(change, isWhole);
   });
 }
@@ -204,14 +206,14 @@ function paceText({ unit, atOnce, isGlobal, way }: LocatedChange): string | null
   if (way !== undefined)
     return `${way.order === 'in-place' ? 'in place' : overlap}, because ${way.reason}`;
   if (atOnce === 0) return overlap;
-  if (isGlobal) return `${counted(atOnce, 'machine')} at a time`;
+  if (isGlobal) return `${pluralize(atOnce, 'machine')} at a time`;
   return templateOf(unit) === null ? null : `${atOnce} at a time`;
 }
 
 function heirLines(entry: Entry, { isWhole }: Style): string[] {
   const from = [...new Set(entry.flatMap(({ inheritsFrom = [] }) => inheritsFrom))];
   if (from.length === 0) return [];
-  const names = nameList(from, isWhole ? Infinity : undefined);
+  const names = shortNameList(from, isWhole ? Infinity : undefined);
   const end = from.length === 1 ? 'has' : 'have';
   return [
     entry.length === 1
@@ -242,7 +244,7 @@ function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style
     return printable(withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf));
   });
   const more = others.length - shown.length;
-  if (more > 0) lines.push(`  … and ${counted(more, 'more unit')}`);
+  if (more > 0) lines.push(`  … and ${pluralize(more, 'more unit')}`);
   return ['Other units that move because of this:', ...lines];
 }
 

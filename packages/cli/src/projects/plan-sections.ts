@@ -33,11 +33,19 @@ export function planSections(changes: readonly LocatedChange[]): PlanSection[] {
     ofInstances.has(keyOf(change.unit, change));
   const shown = changes.filter((change) => !isImplied(change));
   return kinds
-    .map((each) => ({ ...each, changes: shown.filter((change) => kindOf(change) === each.kind) }))
+    .map((each) => ({
+      ...each,
+      changes: shown.filter((change) => sectionKindOf(change) === each.kind),
+    }))
     .filter((section) => section.changes.length > 0);
 }
 
-export function kindOf({ action, from, to, isRestarted }: LocatedChange): PlanSection['kind'] {
+export function sectionKindOf({
+  action,
+  from,
+  to,
+  isRestarted,
+}: LocatedChange): PlanSection['kind'] {
   switch (action) {
     case 'create':
       return 'new';

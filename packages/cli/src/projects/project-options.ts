@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import type { ProjectRequest } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { parseCount, parseProject } from '../args/option-values.ts';
+import { parseCount, parseProjectName } from '../args/option-values.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
-import { dataOption } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import type { WaitOptions } from '../progress/follow.ts';
+import { formatOption } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import type { WaitOptions } from '../progress/poll-operation.ts';
 
-export interface PlanOptions extends DataOptions {
+export interface PlanOptions extends OutputOptions {
   readonly project?: string;
   readonly prune?: boolean;
   readonly most?: number;
@@ -25,10 +25,10 @@ export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
   readonly plan?: string;
 }
 
-export function withDirectories(command: Command): Command {
+export function withDirectoryArguments(command: Command): Command {
   return command
     .argument('<directory...>', 'directories of unit files; later ones are layers over the first')
-    .option('--project <name>', 'the project (default: from muster.yaml)', parseProject);
+    .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
 }
 
 export function withPlanOptions(command: Command): Command {
@@ -40,7 +40,7 @@ export function withPlanOptions(command: Command): Command {
     .option('--force', 'accept options of [X-Fleet] that look misspelt')
     .option('-l, --full', 'show each unit of the plan, and whole values')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
-    .addOption(dataOption());
+    .addOption(formatOption());
 }
 
 export function withApplyOptions(command: Command): Command {
@@ -51,7 +51,7 @@ export function withApplyOptions(command: Command): Command {
 }
 
 /** Returns the part of a request that the options stand for. @throws {UsageError} */
-export function requestFlags(options: PlanOptions): ProjectRequest {
+export function projectRequestFlags(options: PlanOptions): ProjectRequest {
   const { prune = false, adopt = false, reset = false, force, most } = options;
   if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
   return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };

@@ -2,18 +2,18 @@ import { nullFor } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import type { RetryBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { explainOldVersion } from '../connection/api-errors.ts';
+import { throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { unitNameOf } from '../directory/file-names.ts';
-import { machineLabels } from '../output/machine-label.ts';
+import { machineLabeler } from '../output/machine-label.ts';
 import { printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import { openReporter, waitLimitMs } from '../progress/change-options.ts';
-import type { WaitOptions } from '../progress/follow.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { WaitOptions } from '../progress/poll-operation.ts';
 import { waitForUnits } from '../units/wait-for-units.ts';
 import { followRollout } from './apply-project.ts';
 
-export type RetryOptions = DataOptions & WaitOptions;
+export type RetryOptions = OutputOptions & WaitOptions;
 
 /** Retries a failed change and waits for it. The name is tried as a project, then as a unit. */
 export async function retryRollout(
@@ -25,7 +25,7 @@ export async function retryRollout(
   const client = context.connect();
   const mayBeProject = projectNamePattern.test(target);
   const unless = (asked: Promise<RetryBody>) =>
-    asked.catch(nullFor('not-found')).catch(explainOldVersion);
+    asked.catch(nullFor('not-found')).catch(throwUpgradeHint);
   const ofProject = mayBeProject ? await unless(client.retryProject(target)) : null;
   const name = ofProject === null ? unitNameOf(target) : target;
   const retry = ofProject ?? (await unless(client.retryUnit(name)));
@@ -45,11 +45,11 @@ export async function retryRollout(
   if (!isFollowed) return;
   if (number === undefined) {
     const output = { client, terminal, reporter: await openReporter(context, options) };
-    const wait = { units, afterRevision: revision, limitMs: waitLimitMs(options) };
+    const wait = { units, afterRevision: revision, limitMs: waitTimeoutMs(options) };
     await waitForUnits(output, { ...wait, until: 'launched', rolling: true });
     return;
   }
-  const machineOf = machineLabels(await client.machines(), false);
+  const machineOf = machineLabeler(await client.machines(), false);
   const following = { client, project: name, machineOf, request: {}, plan: { changes: [] } };
   await followRollout({ ...context, ...following, options }, { number, revision });
 }

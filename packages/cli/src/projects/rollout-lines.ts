@@ -1,9 +1,9 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
-import { groupsOf, nameList } from '../output/fold-names.ts';
-import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { printable, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
 type Summary = ProjectsBody['projects'][number];
@@ -22,11 +22,11 @@ const mostRows = 30;
 
 /** Formats a line such as `Project shop, revision 13, from 3f9a2c1 "web: more memory"`. */
 export function revisionHeading(body: Source & Pick<Summary, 'project' | 'number'>): string {
-  return `Project ${body.project}, revision ${body.number}${sourceText(body)}`;
+  return `Project ${body.project}, revision ${body.number}${revisionSourceText(body)}`;
 }
 
 /** Formats the undo target and commit of a revision. The text is empty or begins with a comma. */
-export function sourceText(source: Source): string {
+export function revisionSourceText(source: Source): string {
   const { origin, subject, restores } = source;
   const undo = restores === null ? '' : `, back to revision ${restores}`;
   if (origin.commit === undefined) return undo;
@@ -34,7 +34,7 @@ export function sourceText(source: Source): string {
   return `${undo}, from ${commitText(source)}${quoted}`;
 }
 
-export function projectLines(projects: readonly Summary[], style: RolloutStyle): string[] {
+export function projectTableLines(projects: readonly Summary[], style: RolloutStyle): string[] {
   const rows = projects.map((each) => [
     each.project,
     String(each.number),
@@ -45,7 +45,7 @@ export function projectLines(projects: readonly Summary[], style: RolloutStyle):
   return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);
 }
 
-export function historyLines({ revisions }: RevisionsBody, style: RolloutStyle): string[] {
+export function revisionHistoryLines({ revisions }: RevisionsBody, style: RolloutStyle): string[] {
   const rows = revisions.map((each) => [
     String(each.number),
     commitText(each),
@@ -69,14 +69,14 @@ export function rolloutLines(
   const { machineOf } = style;
   const { units, origin } = rollout;
   const isGrouped = !style.isFull && units.length > mostRows;
-  const groups = groupsOf(units, ({ unit, to, state, reason }) =>
+  const groups = groupInOrder(units, ({ unit, to, state, reason }) =>
     isGrouped ? `${to} ${state} ${reason}` : unit,
   );
   const rows = groups.map((group) => [
-    nameList(group.map(({ unit }) => unit)),
+    shortNameList(group.map(({ unit }) => unit)),
     group[0].to ?? 'destroyed',
     stateCell(group[0].state),
-    machinesText([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
+    machineNameOrCount([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
     printable(withMachineLabels(group[0].reason ?? '-', machineOf)),
   ]);
   const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
@@ -90,12 +90,12 @@ export function rolloutLines(
 }
 
 /** The line of `musterctl status` for a rollout that is not done. */
-export function unfinishedLine(summary: Summary): string {
+export function unfinishedRolloutLine(summary: Summary): string {
   return `  Rollout of ${summary.project}, revision ${summary.number}: ${stateText(summary)}`;
 }
 
 /** Returns the label of a single machine, "N machines" for several, or null for none. */
-export function machinesText(
+export function machineNameOrCount(
   ids: readonly string[],
   machineOf: (id: string) => string,
 ): string | null {
@@ -105,10 +105,10 @@ export function machinesText(
 
 function stateText({ state, why }: Summary): string {
   if (why === null) return state;
-  return `${state}: ${printable(withMachineLabels(why, machineLabels([], false)))}`;
+  return `${state}: ${printable(withMachineLabels(why, machineLabeler([], false)))}`;
 }
 
-function stateCell(state: string, text = state): Cell {
+function stateCell(state: string, text = state): TableCell {
   if (['stuck', 'failed', 'blocked'].includes(state)) return { text, colour: 'red' };
   return ['rolling', 'changing'].includes(state) ? { text, colour: 'yellow' } : text;
 }

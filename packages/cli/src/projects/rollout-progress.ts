@@ -3,13 +3,13 @@ import type { RolloutBody } from '@muster/protocol';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { messageIntervalMs } from '../progress/follow.ts';
-import { indented } from '../progress/run-lines.ts';
-import type { FailedRuns } from './failed-runs.ts';
-import { rollbackLine } from './failed-runs.ts';
+import { indentLogLines } from '../progress/invocation-log.ts';
+import { messageIntervalMs } from '../progress/poll-operation.ts';
+import { rollbackLine } from './failure-logs.ts';
+import type { FailureLogCache } from './failure-logs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
-import { kindOf } from './plan-sections.ts';
-import { machinesText } from './rollout-lines.ts';
+import { sectionKindOf } from './plan-sections.ts';
+import { machineNameOrCount } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
 
@@ -21,7 +21,7 @@ export class RolloutProgress {
   /** The state that was last printed for each unit. */
   readonly #printed = new Map<string, UnitProgress['state']>();
   readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
-  readonly #runs: FailedRuns;
+  readonly #runs: FailureLogCache;
   /** The units with a failure that was seen in one poll, but that the leader has not stored yet. */
   readonly #suspects = new Set<string>();
   /** The last rollback message that was printed for each unit. */
@@ -32,7 +32,7 @@ export class RolloutProgress {
     terminal: Terminal,
     plan: Pick<LocatedPlan, 'changes'>,
     machineOf: (id: string) => string,
-    runs: FailedRuns,
+    runs: FailureLogCache,
   ) {
     this.#runs = runs;
     this.#terminal = terminal;
@@ -103,7 +103,7 @@ export class RolloutProgress {
     if (state === 'changing' || state === 'waiting' || this.#printed.get(unit) === state) return;
     this.#printed.set(unit, state);
     this.#reminder.refresh();
-    const place = machinesText(machines, this.#machineOf);
+    const place = machineNameOrCount(machines, this.#machineOf);
     const where = place === null ? '' : ` on ${place}`;
     if (state === 'done') {
       const verb = this.#doneWord(unit) ?? to;
@@ -112,7 +112,7 @@ export class RolloutProgress {
     }
     const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
     this.#terminal.printError(printable(`Unit ${unit} ${state}${where}${why}`));
-    for (const line of indented(this.#runs.linesOf(failure))) this.#terminal.printError(line);
+    for (const line of indentLogLines(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
 
   /** Returns the verb for a finished unit, or null to print its desired state instead. */
@@ -121,6 +121,6 @@ export class RolloutProgress {
     // A unit missing from the plan was written by an unfinished earlier revision, and is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
     if (change?.action !== 'update' || change.from !== change.to) return null;
-    return kindOf(change) === 'restarted' ? 'restarted' : 'updated';
+    return sectionKindOf(change) === 'restarted' ? 'restarted' : 'updated';
   }
 }

@@ -1,7 +1,7 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
 import { waitForRollout } from './wait-for-rollout.ts';
-import type { RolloutWait } from './wait-for-rollout.ts';
+import type { RolloutWaitOptions } from './wait-for-rollout.ts';
 
 type Answer = Partial<RolloutBody> | Error;
 
@@ -22,7 +22,10 @@ const gone = new ApiError(404, { error: { code: 'not-found', message: 'no such p
 const down = new UnreachableError('musterd does not answer');
 
 /** Waits for revision 2. The last of the answers is repeated. */
-async function resultAfter(answers: Answer[], more: Partial<RolloutWait> = {}): Promise<string> {
+async function resultAfter(
+  answers: Answer[],
+  more: Partial<RolloutWaitOptions> = {},
+): Promise<string> {
   const next = async (): Promise<RolloutBody> => {
     const answer = answers.length > 1 ? answers.shift() : answers[0];
     if (answer instanceof Error) throw answer;
@@ -53,5 +56,7 @@ test('a destroy is done only when the project is gone', async () => {
 });
 
 test('a long outage ends the waiting', async () => {
-  await expect(resultAfter([down], { patienceMs: 1 })).rejects.toThrow('the revision is stored');
+  await expect(resultAfter([down], { outageTimeoutMs: 1 })).rejects.toThrow(
+    'the revision is stored',
+  );
 });

@@ -1,19 +1,19 @@
 import { nullFor, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
-import { isUnavailable } from '../connection/api-errors.ts';
-import { follow } from '../progress/follow.ts';
-import type { WaitContext } from '../progress/follow.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
+import { pollOperation } from '../progress/poll-operation.ts';
+import type { WaitContext } from '../progress/poll-operation.ts';
 import type { RolloutProgress } from './rollout-progress.ts';
 
-export interface RolloutWait extends Omit<WaitContext, 'terminal'> {
+export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly project: string;
   /** The number of the project revision to wait for. */
   readonly number: number;
   /** If true, the rollout is done when the project no longer exists. */
   readonly isDestroying: boolean;
-  /** How long musterd or etcd may be unavailable. If absent, the default of `follow` applies. */
-  readonly patienceMs?: number;
+  /** How long musterd or etcd may be unavailable. If absent, the default of `pollOperation` applies. */
+  readonly outageTimeoutMs?: number;
   readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
 }
 
@@ -32,7 +32,10 @@ type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
  * Follows a rollout until it ends, or the user does not want to wait any longer.
  * @throws {UnreachableError} after a long outage
  */
-export async function waitForRollout(client: Client, wait: RolloutWait): Promise<RolloutEnd> {
+export async function waitForRollout(
+  client: Client,
+  wait: RolloutWaitOptions,
+): Promise<RolloutEnd> {
   const { project, revision, progress } = wait;
   let units = 0;
   let stuckSince: number | null = null;
@@ -48,7 +51,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
     if (rollout?.number === wait.number) await progress?.prepare(rollout);
     return { revision: rollout?.revision ?? revision, rollout };
   };
-  const { result, last } = await follow({
+  const { result, last } = await pollOperation({
     ...wait,
     ask,
     isOver: ({ rollout }) => {
@@ -63,7 +66,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
     pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
     onOutage: ({ message }) => progress?.setStatus(`${message}; trying again`),
   }).catch((error: unknown) => {
-    if (!isUnavailable(error)) throw error;
+    if (!isUnavailableError(error)) throw error;
     throw new UnreachableError(
       `${error.message}; the revision is stored, and its rollout needs no further command`,
     );
@@ -75,7 +78,7 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
 /** Returns null while the rollout is under way. */
 function resultOf(
   rollout: RolloutBody | null,
-  { number, isDestroying }: RolloutWait,
+  { number, isDestroying }: RolloutWaitOptions,
 ): RolloutEnd['result'] | null {
   // A lower revision number means that the project was destroyed and created again.
   if (rollout === null || rollout.number < number) return isDestroying ? 'done' : 'superseded';

@@ -1,5 +1,5 @@
 import type { RoutesBody } from '@muster/protocol';
-import { judgeRoutes } from './wait-for-routes.ts';
+import { evaluateRouteReadiness } from './wait-for-routes.ts';
 
 type Route = RoutesBody['routes'][number];
 type Proxy = RoutesBody['proxies'][number];
@@ -49,7 +49,7 @@ test.each<[string, Partial<Route>, Partial<Proxy>[], string, object]>([
 ])('the verdict on %s', (_, ofRoute, ofProxies, certificates, expected) => {
   const proxies = ofProxies.map((each) => ({ ...proxy, ...each }));
   const routes = [{ ...route, ...ofRoute }];
-  expect(judgeRoutes({ routes, proxies, certificates }, 'shop')).toEqual({
+  expect(evaluateRouteReadiness({ routes, proxies, certificates }, 'shop')).toEqual({
     ...served,
     ...expected,
   });

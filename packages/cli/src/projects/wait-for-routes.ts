@@ -5,8 +5,8 @@ import type { RoutesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
-import { followToEnd } from '../progress/follow.ts';
-import type { WaitContext } from '../progress/follow.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
+import type { WaitContext } from '../progress/poll-operation.ts';
 import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
 
 interface RoutesWait extends WaitContext {
@@ -35,8 +35,8 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
   const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
   const done = `the units of ${project} are up`;
   const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>
-    judgeRoutes(answer?.routes ?? { routes: [], proxies: [] }, project);
-  const last = await followToEnd({
+    evaluateRouteReadiness(answer?.routes ?? { routes: [], proxies: [] }, project);
+  const last = await pollOperationOrThrow({
     ...wait,
     timeout,
     ask: async () => {
@@ -61,7 +61,7 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
 }
 
 /** Checks whether the proxies serve a project's routes. Without proxies, nothing is pending. */
-export function judgeRoutes(
+export function evaluateRouteReadiness(
   { routes: all, proxies, certificates }: Pick<RoutesBody, 'routes' | 'proxies' | 'certificates'>,
   project: string,
 ): Verdict {

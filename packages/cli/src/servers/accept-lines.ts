@@ -1,11 +1,11 @@
 import { startsUnit } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
-import { groupsOf, nameList } from '../output/fold-names.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
-import { isOnHold } from '../progress/wait-for-hold.ts';
+import { isRestoreOnHold } from '../progress/wait-for-hold.ts';
 
-export type Copy = RestoreBody['copies'][number];
+export type RestoredCopy = RestoreBody['copies'][number];
 
 /** A table with more rows than this groups its units. */
 const maxRows = 40;
@@ -29,48 +29,49 @@ const otherEffects: Readonly<Record<string, string>> = {
 };
 
 /** Checks whether a copy keeps its pre-restore file after the hold, until --replace releases it. */
-export function staysKept({ outcome }: Copy): boolean {
+export function staysKeptAfterHold({ outcome }: RestoredCopy): boolean {
   return outcome.startsWith('kept-');
 }
 
 /** Formats a table of what ending the hold, or a release, will do to each copy. */
-export function effectTable(body: RestoreBody, copies: readonly Copy[]): string[] {
+export function acceptEffectTable(body: RestoreBody, copies: readonly RestoredCopy[]): string[] {
   // Units of missing machines are omitted, because a separate sentence covers them.
   const shown = copies.filter((each) => each.outcome !== 'starts-elsewhere' || each.mayRunAgain);
   return tableOf(body, 'WILL', shown, effectOf);
 }
 
-export function keptTable(body: RestoreBody, copies: readonly Copy[]): string[] {
+export function keptCopiesTable(body: RestoreBody, copies: readonly RestoredCopy[]): string[] {
   return tableOf(body, 'KEPT BECAUSE', copies, (copy) => `${reasonOf(copy)}${downNote(copy)}`);
 }
 
-function effectOf(copy: Copy): string {
+function effectOf(copy: RestoredCopy): string {
   const { outcome, isReleased, mayRunAgain, mayHaveOldData } = copy;
   if (isReleased === true)
     return `${outcome === 'kept-other-text' ? 'be replaced' : 'be stopped'}: ${reasonOf(copy)}`;
-  if (staysKept(copy)) return `be kept: ${reasonOf(copy)}${downNote(copy)}`;
+  if (staysKeptAfterHold(copy)) return `be kept: ${reasonOf(copy)}${downNote(copy)}`;
   const twice = mayRunAgain === true ? '; if this job ran since the backup, it runs twice' : '';
   const old = mayHaveOldData === true ? '; if it has moved since, its data are old' : '';
   return `${otherEffects[outcome] ?? outcome}${twice}${old}`;
 }
 
-const reasonOf = ({ outcome }: Copy): string => keptReasons[outcome] ?? outcome;
-const downNote = ({ isDown }: Copy): string => (isDown === true ? '; it does not run' : '');
+const reasonOf = ({ outcome }: RestoredCopy): string => keptReasons[outcome] ?? outcome;
+const downNote = ({ isDown }: RestoredCopy): string => (isDown === true ? '; it does not run' : '');
 
 function tableOf(
   body: RestoreBody,
   heading: string,
-  copies: readonly Copy[],
-  textOf: (copy: Copy) => string,
+  copies: readonly RestoredCopy[],
+  textOf: (copy: RestoredCopy) => string,
 ): string[] {
   if (copies.length === 0) return [];
-  const byMachine = (): Copy[][] => groupsOf(copies, (each) => `${textOf(each)} ${each.machine}`);
+  const byMachine = (): RestoredCopy[][] =>
+    groupInOrder(copies, (each) => `${textOf(each)} ${each.machine}`);
   let groups = copies.length > maxRows ? byMachine() : copies.map((copy) => [copy]);
-  if (groups.length > maxRows) groups = groupsOf(copies, textOf);
+  if (groups.length > maxRows) groups = groupInOrder(copies, textOf);
   const rows = groups.map((group) => {
-    const machines = [...new Set(group.map(({ machine }) => nameOf(body, machine)))];
+    const machines = [...new Set(group.map(({ machine }) => machineDisplayName(body, machine)))];
     return [
-      nameList([...new Set(group.map(({ unit }) => unit))]),
+      shortNameList([...new Set(group.map(({ unit }) => unit))]),
       machines.length === 1 ? machines.join() : `${machines.length} machines`,
       group.slice(0, 1).map(textOf).join(),
     ];
@@ -80,10 +81,10 @@ function tableOf(
 }
 
 /** Returns notes on the cordons, rollouts and rolling changes that resume after the hold. */
-export function holdNotes(body: RestoreBody): string[] {
+export function restoreHoldNotes(body: RestoreBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
   return [
-    ...(isOnHold(body) && body.copies.some(startsUnit)
+    ...(isRestoreOnHold(body) && body.copies.some(startsUnit)
       ? ['To keep a unit from starting, stop it first: musterctl stop UNIT']
       : []),
     ...(cordoned.length === 0
@@ -101,28 +102,28 @@ export function holdNotes(body: RestoreBody): string[] {
       : [`The rollout of ${listOf(undone)} is taken back: that was asked for during the hold.`]),
     ...(rolling.length === 0
       ? []
-      : [`A rolling change goes on, and restarts ${nameList(rolling)}.`]),
+      : [`A rolling change goes on, and restarts ${shortNameList(rolling)}.`]),
   ];
 }
 
 /** Warnings that `accept` always prints, because the records do not show whether they apply. */
-export const holdWarnings = [
+export const restoreHoldWarnings = [
   'Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME',
   'A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.',
 ];
 
 /** Says that the units of missing machines will start elsewhere. Null if none is missing. */
-export function missingSentence(body: RestoreBody): string | null {
+export function missingMachinesMessage(body: RestoreBody): string | null {
   if (body.missing.length === 0) return null;
   return `The units of ${machineList(body, body.missing)} will start elsewhere.`;
 }
 
-export function nameOf({ hostnames }: RestoreBody, machine: string | null): string {
+export function machineDisplayName({ hostnames }: RestoreBody, machine: string | null): string {
   return machine === null ? '-' : printable(hostnames[machine] ?? machine.slice(0, 8));
 }
 
 function machineList(body: RestoreBody, ids: readonly string[]): string {
-  return listOf(ids.map((id) => nameOf(body, id)).sort());
+  return listOf(ids.map((id) => machineDisplayName(body, id)).sort());
 }
 
 function listOf(names: readonly string[]): string {

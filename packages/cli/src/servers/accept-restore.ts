@@ -3,28 +3,28 @@ import type { ApiClient } from '@muster/client';
 import { startsUnit } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { assertCurrent } from '../connection/api-errors.ts';
+import { assertNotStale } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import { followToEnd } from '../progress/follow.ts';
-import { isOnHold, waitForEndOfHold } from '../progress/wait-for-hold.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
+import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
 import { selectUnits } from '../units/select-units.ts';
 import {
-  effectTable,
-  holdNotes,
-  holdWarnings,
-  keptTable,
-  missingSentence,
-  staysKept,
+  acceptEffectTable,
+  keptCopiesTable,
+  missingMachinesMessage,
+  restoreHoldNotes,
+  restoreHoldWarnings,
+  staysKeptAfterHold,
 } from './accept-lines.ts';
-import type { Copy } from './accept-lines.ts';
+import type { RestoredCopy } from './accept-lines.ts';
 import { saveKeptFiles } from './save-kept.ts';
-import type { SavedFile } from './save-kept.ts';
+import type { SavedUnitFile } from './save-kept.ts';
 
-export interface AcceptOptions extends ConfirmOptions, DataOptions {
+export interface AcceptRestoreOptions extends ConfirmOptions, OutputOptions {
   readonly save?: string;
   readonly replace?: true;
   /** The kept units that --replace applies to. If empty, it applies to all of them. */
@@ -36,7 +36,7 @@ export interface AcceptOptions extends ConfirmOptions, DataOptions {
 
 interface Run extends Context {
   readonly client: ApiClient;
-  readonly options: AcceptOptions;
+  readonly options: AcceptRestoreOptions;
   /** Prints messages, on standard error if the output format is JSON or YAML. */
   readonly say: (...lines: string[]) => void;
 }
@@ -48,7 +48,7 @@ const maxQuestions = 5;
 export async function acceptRestore(
   context: Context,
   first: RestoreBody,
-  options: AcceptOptions,
+  options: AcceptRestoreOptions,
 ): Promise<void> {
   const { terminal } = context;
   const { save, replace, dryRun = false, output } = options;
@@ -56,11 +56,11 @@ export async function acceptRestore(
     for (const line of lines) terminal[output === 'text' ? 'print' : 'printError'](line);
   };
   const run = { ...context, client: context.connect(), options, say };
-  assertCurrent(context);
+  assertNotStale(context);
   // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;
-  if (dryRun && (isOnHold(body) || replace !== undefined))
+  if (dryRun && (isRestoreOnHold(body) || replace !== undefined))
     showEffects(run, body, chosenCopies(run, body));
   else if (save === undefined || replace !== undefined) body = await carryOut(run, body);
   if (output !== 'text') await printData(terminal, output, { ...body, ...saved });
@@ -69,14 +69,14 @@ export async function acceptRestore(
 async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
   const { terminal, client, options, say } = run;
   let body = first;
-  let released: readonly Copy[] = [];
-  if (isOnHold(body)) {
+  let released: readonly RestoredCopy[] = [];
+  if (isRestoreOnHold(body)) {
     const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
     if (accepted === null) released = await askAndRelease(run, body);
     else released = accepted.released;
     await release(client, released);
     const { revision } = accepted ?? body;
-    body = await waitForEndOfHold(client, { revision, terminal, timeout: options.timeout });
+    body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
     say('The hold is over.');
   } else {
     released = await askAndRelease(run, body);
@@ -84,14 +84,14 @@ async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
   }
   if (released.length > 0) body = await waitForRelease(run, body, released);
   // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
-  const kept = isOnHold(first) ? body.copies.filter(staysKept) : body.copies;
+  const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (kept.length === 0)
     say(
-      isOnHold(first) || released.length > 0
+      isRestoreOnHold(first) || released.length > 0
         ? 'No unit is kept.'
         : 'There is nothing to accept, and no unit is kept.',
     );
-  else say(...keptTable(body, kept), ...keptAdvice);
+  else say(...keptCopiesTable(body, kept), ...keptAdvice);
   return body;
 }
 
@@ -104,7 +104,7 @@ const keptAdvice = [
 async function askAndAccept(
   run: Run,
   first: RestoreBody,
-): Promise<{ readonly revision: number; readonly released: readonly Copy[] }> {
+): Promise<{ readonly revision: number; readonly released: readonly RestoredCopy[] }> {
   const { terminal, client, options } = run;
   for (let body = first, asked = 1; ; body = await client.restore(), asked += 1) {
     const { restore, missing, copies, refusal } = body;
@@ -125,35 +125,35 @@ async function askAndAccept(
   }
 }
 
-async function askAndRelease(run: Run, body: RestoreBody): Promise<readonly Copy[]> {
+async function askAndRelease(run: Run, body: RestoreBody): Promise<readonly RestoredCopy[]> {
   const chosen = chosenCopies(run, body);
   if (chosen.length === 0) return [];
-  run.say(...effectTable(body, chosen.map(asReleased)));
+  run.say(...acceptEffectTable(body, chosen.map(asReleased)));
   await confirm(run.terminal, run.options, 'Let the backup win?');
   return chosen;
 }
 
-function showEffects({ say }: Run, body: RestoreBody, released: readonly Copy[]): void {
+function showEffects({ say }: Run, body: RestoreBody, released: readonly RestoredCopy[]): void {
   const chosen = new Set(released);
-  const all = isOnHold(body) ? body.copies : released;
-  const table = effectTable(
+  const all = isRestoreOnHold(body) ? body.copies : released;
+  const table = acceptEffectTable(
     body,
     all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy)),
   );
-  const missing = missingSentence(body);
-  say(...table, ...holdNotes(body), ...(isOnHold(body) ? holdWarnings : []));
+  const missing = missingMachinesMessage(body);
+  say(...table, ...restoreHoldNotes(body), ...(isRestoreOnHold(body) ? restoreHoldWarnings : []));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;
   if (missing !== null) say(missing);
   else if (table.length === 0 && !isUnderWay) say('No unit will be started or stopped.');
 }
 
-const asReleased = (copy: Copy): Copy => ({ ...copy, isReleased: true });
+const asReleased = (copy: RestoredCopy): RestoredCopy => ({ ...copy, isReleased: true });
 
 /** Returns the kept copies that --replace names. @throws {OperationError} for a name without one */
-function chosenCopies({ options }: Run, body: RestoreBody): readonly Copy[] {
+function chosenCopies({ options }: Run, body: RestoreBody): readonly RestoredCopy[] {
   if (options.replace === undefined) return [];
-  const kept = isOnHold(body) ? body.copies.filter(staysKept) : body.copies;
+  const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (options.units.length === 0) return kept;
   const { units, missing } = selectUnits(
     options.units,
@@ -165,7 +165,7 @@ function chosenCopies({ options }: Run, body: RestoreBody): readonly Copy[] {
   return kept.filter(({ unit }) => names.has(unit));
 }
 
-async function release(client: ApiClient, copies: readonly Copy[]): Promise<void> {
+async function release(client: ApiClient, copies: readonly RestoredCopy[]): Promise<void> {
   const places = copies.flatMap(({ unit, machine }) => (machine === null ? [] : { unit, machine }));
   if (places.length > 0) await client.releaseKept(places);
 }
@@ -173,11 +173,11 @@ async function release(client: ApiClient, copies: readonly Copy[]): Promise<void
 function waitForRelease(
   { client, terminal, options: { timeout } }: Run,
   { revision }: RestoreBody,
-  released: readonly Copy[],
+  released: readonly RestoredCopy[],
 ): Promise<RestoreBody> {
-  const keyOf = ({ unit, machine }: Copy): string => `${unit} ${machine}`;
+  const keyOf = ({ unit, machine }: RestoredCopy): string => `${unit} ${machine}`;
   const keys = new Set(released.map(keyOf));
-  return followToEnd({
+  return pollOperationOrThrow({
     revision,
     terminal,
     timeout,
@@ -192,11 +192,11 @@ async function saveFiles(
   { client, terminal, say }: Run,
   body: RestoreBody,
   directory: string,
-): Promise<readonly SavedFile[]> {
+): Promise<readonly SavedUnitFile[]> {
   const { saved, problems } = await saveKeptFiles(client, body, directory);
   if (saved.length + problems.length === 0) say('No unit is kept.');
   if (saved.length > 0) {
-    const when = isOnHold(body) ? 'After "musterctl accept", these' : 'These';
+    const when = isRestoreOnHold(body) ? 'After "musterctl accept", these' : 'These';
     say(`${when} commands give the saved units back to the cluster, with their processes:`);
     for (const { verb, path } of saved) say(`  musterctl ${verb} ${forShell(path)}`);
   }

@@ -1,16 +1,16 @@
 import type { ApiClient } from '@muster/client';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { explainOldVersion } from '../connection/api-errors.ts';
+import { throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { followToEnd } from '../progress/follow.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 
 type Next = EtcdMaintenanceBody['next'];
 
 const doing = { restart: 'Restarting', defragment: 'Defragmenting' } as const;
 
 /** How long an outage may last. A single server may try new settings for a minute, then revert. */
-const patienceMs = 180_000;
+const outageTimeoutMs = 180_000;
 
 /**
  * Approves the pending restarts and defragmentations of etcd one by one, until none is due.
@@ -22,7 +22,7 @@ export async function maintainServers(
   terminal: Terminal,
   timeout: number | undefined,
 ): Promise<void> {
-  const { servers } = await client.servers().catch(explainOldVersion);
+  const { servers } = await client.servers().catch(throwUpgradeHint);
   const nameOf = (id: string): string => servers.find(({ machine }) => machine === id)?.name ?? id;
   let last = '';
   const isOver = ({ next }: { readonly next: Next }): boolean => {
@@ -37,10 +37,10 @@ export async function maintainServers(
     return false;
   };
   if (isOver(await client.maintainEtcd())) return terminal.print('No maintenance is due.');
-  await followToEnd({
+  await pollOperationOrThrow({
     terminal,
     timeout,
-    patienceMs,
+    outageTimeoutMs,
     // Use a dummy revision: these responses have none, as they must also work when etcd is full.
     revision: 0,
     ask: async () => {

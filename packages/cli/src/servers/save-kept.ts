@@ -7,9 +7,9 @@ import type { RestoreBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import { printable } from '../output/plain-text.ts';
-import { nameOf } from './accept-lines.ts';
+import { machineDisplayName } from './accept-lines.ts';
 
-export interface SavedFile {
+export interface SavedUnitFile {
   readonly unit: string;
   readonly machine: string;
   readonly path: string;
@@ -17,8 +17,8 @@ export interface SavedFile {
   readonly verb: 'start' | 'load';
 }
 
-export interface Saved {
-  readonly saved: readonly SavedFile[];
+interface SaveKeptFilesResult {
+  readonly saved: readonly SavedUnitFile[];
   /** One sentence for each file or machine that has failed. */
   readonly problems: readonly string[];
 }
@@ -32,16 +32,16 @@ export async function saveKeptFiles(
   client: ApiClient,
   body: RestoreBody,
   directory: string,
-): Promise<Saved> {
+): Promise<SaveKeptFilesResult> {
   const copies = body.copies.flatMap(({ unit, machine, kept }) =>
     machine === null || kept === undefined ? [] : { unit, machine, ...kept },
   );
   if (copies.length > 0) makeDirectory(directory);
   const byUnit = groupBy(copies, ({ unit }) => unit);
-  const saved = new Map<string, SavedFile>();
+  const saved = new Map<string, SavedUnitFile>();
   const problems: string[] = [];
   for (const [machine, own] of groupBy(copies, (copy) => copy.machine)) {
-    const host = nameOf(body, machine);
+    const host = machineDisplayName(body, machine);
     const texts = await readTexts(client, machine);
     if (texts instanceof ApiError) {
       problems.push(`${host} does not give its files: ${printable(texts.message)}`);

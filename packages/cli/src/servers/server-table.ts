@@ -14,13 +14,13 @@ import {
 import type { ServersBody } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
 type Server = ServersBody['servers'][number];
 type Health = NonNullable<Server['health']>;
 
-const redIf = (isBad: boolean, text: string): Cell => (isBad ? { text, colour: 'red' } : text);
+const redIf = (isBad: boolean, text: string): TableCell => (isBad ? { text, colour: 'red' } : text);
 
 /** The columns of `musterctl servers`. An externally managed etcd has fewer of them. */
 export function serverColumns(
@@ -28,10 +28,10 @@ export function serverColumns(
   { now, isFull = false }: { readonly now: number; readonly isFull?: boolean },
 ) {
   const reported =
-    (cell: (health: Health) => Cell) =>
-    ({ health }: Server): Cell =>
+    (cell: (health: Health) => TableCell) =>
+    ({ health }: Server): TableCell =>
       health === null ? '-' : cell(health);
-  const cells: Readonly<Record<string, (server: Server) => Cell>> = {
+  const cells: Readonly<Record<string, (server: Server) => TableCell>> = {
     server: ({ name }) => printable(name),
     address: ({ address, health }) =>
       health?.lacksAddress === true ? redIf(true, `${address} (lost)`) : printable(address),
@@ -63,7 +63,7 @@ export function serverColumns(
   return { cells, normal, wide: [...normal, ...more], nameOf: ({ name }: Server) => name };
 }
 
-function etcdCell({ member, health, busy }: Server, servers: readonly Server[]): Cell {
+function etcdCell({ member, health, busy }: Server, servers: readonly Server[]): TableCell {
   const isDown = member !== null && isMemberDown(member, servers);
   if (busy !== undefined && (isDown || member === null)) return { text: busy, colour: 'yellow' };
   if (member === null) return '-';
@@ -71,7 +71,7 @@ function etcdCell({ member, health, busy }: Server, servers: readonly Server[]):
   return printable(member.version ?? health?.member?.version ?? 'up');
 }
 
-function databaseCell({ member, health }: Server): Cell {
+function databaseCell({ member, health }: Server): TableCell {
   const bytes = member?.databaseBytes ?? health?.member?.databaseBytes;
   if (bytes === undefined) return '-';
   if (health?.member == null) return formatBytes(bytes);
@@ -80,7 +80,7 @@ function databaseCell({ member, health }: Server): Cell {
 }
 
 /** Returns the notes below the server table: the state of the quorum, and remedies. */
-export function closingLines({ isManaged, votes, servers }: ServersBody): string[] {
+export function serverTableNotes({ isManaged, votes, servers }: ServersBody): string[] {
   const moved = servers
     .filter(({ health }) => health?.lacksAddress === true)
     .map(({ name }) => `${printable(name)} has lost its address. ${lostAddressRemedy}`);

@@ -1,22 +1,22 @@
 import { posix } from 'node:path';
 import { fileProblem } from '../args/file-problem.ts';
-import { entryOf, maxRulesBytes, rulesName } from '../files/listing.ts';
-import type { Listed, Listing, Origin } from '../files/listing.ts';
+import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
+import type { ListedFile, SourceListing, SourceLocator } from '../files/listing.ts';
 import { MissingSourceError, SourceError } from '../files/local-tree.ts';
-import { Spool } from '../files/spool.ts';
-import { maxLinkBytes } from './commit-tree.ts';
-import type { CommitTree, Entry } from './commit-tree.ts';
+import { SpoolFile } from '../files/spool.ts';
+import { maxSymlinkTargetBytes } from './commit-tree.ts';
+import type { CommitTree, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';
 
 interface Commit {
   readonly tree: CommitTree;
   readonly git: Git;
-  readonly spool: Spool;
+  readonly spool: SpoolFile;
 }
 
 /** Finds sources in a commit. No file of this machine is read. */
-export function commitOrigin(tree: CommitTree, git: Git): Origin {
-  const commit = { tree, git, spool: new Spool() };
+export function commitSourceLocator(tree: CommitTree, git: Git): SourceLocator {
+  const commit = { tree, git, spool: new SpoolFile() };
   return {
     folderOf: (file) => posix.dirname(find(tree, file, file).path),
     find: (folder, source) => {
@@ -27,7 +27,7 @@ export function commitOrigin(tree: CommitTree, git: Git): Origin {
   };
 }
 
-function find(tree: CommitTree, path: string, source: string): Entry {
+function find(tree: CommitTree, path: string, source: string): GitTreeEntry {
   let found: ReturnType<CommitTree['resolve']>;
   try {
     found = tree.resolve(path);
@@ -44,7 +44,11 @@ function find(tree: CommitTree, path: string, source: string): Entry {
   );
 }
 
-function commitListing({ tree, git, spool }: Commit, top: Entry, named: string): Listing {
+function commitListing(
+  { tree, git, spool }: Commit,
+  top: GitTreeEntry,
+  named: string,
+): SourceListing {
   const isFolder = top.type === 'directory';
   const entries = new Map([['', top]]);
   return {
@@ -52,10 +56,10 @@ function commitListing({ tree, git, spool }: Commit, top: Entry, named: string):
     fileName: isFolder ? null : posix.basename(named),
     rules: () => {
       const folder = isFolder ? top : find(tree, posix.dirname(named), named);
-      const file = folder.children?.get(rulesName);
+      const file = folder.children?.get(ignoreFileName);
       if (file === undefined) return null;
       if (file.type !== 'file') throw new Error('it is not a regular file');
-      return tree.read(file.path, maxRulesBytes);
+      return tree.read(file.path, maxIgnoreFileBytes);
     },
     list: (isLeftOut) => {
       // This walks the whole tree, because a Map iterator also visits entries added on the way.
@@ -79,18 +83,22 @@ function commitListing({ tree, git, spool }: Commit, top: Entry, named: string):
   };
 }
 
-function isReadableLink({ type, size }: Entry): boolean {
-  return type === 'link' && size <= maxLinkBytes;
+function isReadableLink({ type, size }: GitTreeEntry): boolean {
+  return type === 'link' && size <= maxSymlinkTargetBytes;
 }
 
-function describe(path: string, entry: Entry, targets: ReadonlyMap<string, Buffer>): Listed {
+function describe(
+  path: string,
+  entry: GitTreeEntry,
+  targets: ReadonlyMap<string, Buffer>,
+): ListedFile {
   const { type, id, size, isExecutable } = entry;
-  if (type === 'file') return { ...entryOf(path, type), size, isExecutable };
-  if (type !== 'link') return entryOf(path, type === 'directory' ? 'folder' : type);
+  if (type === 'file') return { ...emptySourceEntry(path, type), size, isExecutable };
+  if (type !== 'link') return emptySourceEntry(path, type === 'directory' ? 'folder' : type);
   const target = targets.get(id)?.toString();
   return target === undefined
-    ? { ...entryOf(path, 'unreadable'), problem: 'its target is too long' }
-    : { ...entryOf(path, type), target };
+    ? { ...emptySourceEntry(path, 'unreadable'), problem: 'its target is too long' }
+    : { ...emptySourceEntry(path, type), target };
 }
 
 /**
@@ -100,7 +108,7 @@ function describe(path: string, entry: Entry, targets: ReadonlyMap<string, Buffe
  */
 async function copyBlobs(
   git: Git,
-  spool: Spool,
+  spool: SpoolFile,
   sizes: ReadonlyMap<string, number>,
 ): Promise<Map<string, number>> {
   const offsets = new Map<string, number>();

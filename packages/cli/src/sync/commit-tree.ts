@@ -1,35 +1,35 @@
 import { posix } from 'node:path';
 import { formatBytes } from '@muster/core';
-import type { FileTree, LinkTarget, TreeEntry } from '../directory/file-tree.ts';
+import type { DirectoryEntry, FileTree, LinkTarget } from '../directory/file-tree.ts';
 import type { Git } from './git.ts';
 
-export interface Entry {
+export interface GitTreeEntry {
   readonly path: string;
   readonly type: 'file' | 'directory' | 'link' | 'submodule';
   readonly id: string;
   readonly size: number;
   readonly isExecutable: boolean;
   /** Null for the root of the repository. */
-  readonly parent: Entry | null;
+  readonly parent: GitTreeEntry | null;
   /** Null for anything but a directory, because an empty Map per file would waste memory. */
-  readonly children: Map<string, Entry> | null;
+  readonly children: Map<string, GitTreeEntry> | null;
 }
 
-const typeByMode: Readonly<Record<string, Entry['type']>> = {
+const typeByMode: Readonly<Record<string, GitTreeEntry['type']>> = {
   '040000': 'directory',
   '120000': 'link',
   '160000': 'submodule',
 };
 /** The limits of Linux for nested symbolic links, and for the length of a link's target. */
 const maxLinks = 40;
-export const maxLinkBytes = 4096;
+export const maxSymlinkTargetBytes = 4096;
 /** Limits for prefetching small neighbouring files, which saves git calls of 3 ms each. */
 const nearby = { bytes: 8192, files: 20_000 };
 const lfsPointer = 'version https://git-lfs.github.com/spec/';
 
 /** The files of a commit. Links are followed within it, so that no file of this machine is read. */
 export class CommitTree implements FileTree {
-  readonly #top: Entry = {
+  readonly #top: GitTreeEntry = {
     path: '.',
     type: 'directory',
     id: '',
@@ -40,7 +40,7 @@ export class CommitTree implements FileTree {
   };
   readonly #blobs = new Map<string, Buffer>();
   /** The small files that can still be prefetched, by directory. */
-  readonly #unfetched = new Map<Entry | null, Entry[]>();
+  readonly #unfetched = new Map<GitTreeEntry | null, GitTreeEntry[]>();
   readonly #git: Git;
 
   /** @param listing - the output of `git ls-tree -r -t -l -z` */
@@ -65,7 +65,7 @@ export class CommitTree implements FileTree {
     }
   }
 
-  list(directory: string): readonly TreeEntry[] {
+  list(directory: string): readonly DirectoryEntry[] {
     return [...(this.#find(directory, 'directory').children ?? [])].map(([name, { type }]) => {
       return { name, type: type === 'submodule' ? 'directory' : type };
     });
@@ -86,7 +86,7 @@ export class CommitTree implements FileTree {
     throw new Error('it is stored with Git LFS, which is not fetched');
   }
 
-  #find(path: string, type: 'file' | 'directory'): Entry {
+  #find(path: string, type: 'file' | 'directory'): GitTreeEntry {
     const entry = this.resolve(path);
     if (entry === 'outside') throw new Error('it leads out of the repository');
     if (typeof entry === 'string' || entry.type !== type)
@@ -95,7 +95,7 @@ export class CommitTree implements FileTree {
   }
 
   /** Resolves a path with its links. @throws on a submodule or a loop of links */
-  resolve(path: string): Entry | 'missing' | 'outside' | 'null-device' {
+  resolve(path: string): GitTreeEntry | 'missing' | 'outside' | 'null-device' {
     if (path.startsWith('/')) return 'outside';
     const parts = path.split('/');
     let [at, links] = [this.#top, 0];
@@ -120,11 +120,11 @@ export class CommitTree implements FileTree {
     return at;
   }
 
-  #targetOf(link: Entry): string {
-    return this.#contentOf(link, maxLinkBytes).toString();
+  #targetOf(link: GitTreeEntry): string {
+    return this.#contentOf(link, maxSymlinkTargetBytes).toString();
   }
 
-  #contentOf({ id, size, parent }: Entry, maxBytes: number): Buffer {
+  #contentOf({ id, size, parent }: GitTreeEntry, maxBytes: number): Buffer {
     if (size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
     if (!this.#blobs.has(id)) {
       const home = parent?.path.endsWith('.d') === true ? parent.parent : parent;
@@ -140,7 +140,7 @@ export class CommitTree implements FileTree {
 }
 
 /** Returns the small files of a directory and of its subdirectories. */
-function smallFilesNear(directory: Entry | null): Entry[] {
+function smallFilesNear(directory: GitTreeEntry | null): GitTreeEntry[] {
   return [...(directory?.children?.values() ?? [])]
     .flatMap((each) => [each, ...(each.children?.values() ?? [])])
     .filter(({ size }) => size <= nearby.bytes);

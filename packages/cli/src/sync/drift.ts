@@ -1,5 +1,5 @@
 import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
-import { groupsOf, nameList } from '../output/fold-names.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { printable } from '../output/plain-text.ts';
 
 /** How the cluster differs from a commit that an earlier sync has applied. */
@@ -40,8 +40,8 @@ function differenceOf({ action }: UnitChangeBody, revision: number): string {
 
 /** Returns a line for each kind of difference, and the remedy. */
 export function driftLines({ cause, units }: Drift): string[] {
-  const lines = groupsOf(units, ({ difference }) => difference).map((group) =>
-    printable(`  ${nameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
+  const lines = groupInOrder(units, ({ difference }) => difference).map((group) =>
+    printable(`  ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
   );
   const remedy =
     cause === 'left'

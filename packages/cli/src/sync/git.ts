@@ -5,7 +5,7 @@ import { printable } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
 /** Limits git's buffered output. The file list of a commit reaches it at a million files. */
-const maxAnswerBytes = 128 * 1024 ** 2;
+const maxOutputBytes = 128 * 1024 ** 2;
 const keptErrorLength = 64 * 1024;
 const tooLate = 'it took too long; --timeout gives it more time';
 /** Variables that git sets for hooks. They are removed, or git would use the hook's repository. */
@@ -52,7 +52,7 @@ export class Git {
     const { env, input, write } = options;
     return new Promise((resolve, reject) => {
       if (this.#signal.aborted)
-        throw new OperationError(printable(withoutPasswords(`${failure}: ${tooLate}`)));
+        throw new OperationError(printable(redactUrlCredentials(`${failure}: ${tooLate}`)));
       // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
@@ -71,7 +71,7 @@ export class Git {
       if (write === undefined) {
         child.stdout.setEncoding('utf8').on('data', (text: string) => {
           out += text;
-          if (out.length > maxAnswerBytes) end();
+          if (out.length > maxOutputBytes) end();
         });
       } else {
         child.stdout.on('data', (piece: Buffer) => {
@@ -94,14 +94,14 @@ export class Git {
       });
       child.on('close', (status) => {
         this.#signal.removeEventListener('abort', end);
-        const isTooLong = out.length > maxAnswerBytes;
+        const isTooLong = out.length > maxOutputBytes;
         if (status === 0 && !this.#signal.aborted && !isTooLong) return resolve(out);
         let reason = reasonIn(err);
         if (this.#signal.aborted) reason = tooLate;
-        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxAnswerBytes)}`;
+        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxOutputBytes)}`;
         reject(
           new OperationError(
-            printable(withoutPasswords(reason === '' ? failure : `${failure}: ${reason}`)),
+            printable(redactUrlCredentials(reason === '' ? failure : `${failure}: ${reason}`)),
           ),
         );
       });
@@ -147,6 +147,6 @@ function linesWithWords(text: string): string[] {
 }
 
 /** Strips credentials from URLs in a message, because messages end up in the journal. */
-export function withoutPasswords(text: string): string {
+export function redactUrlCredentials(text: string): string {
   return text.replace(/(https?:\/\/)[^/\s]*@/gi, '$1');
 }

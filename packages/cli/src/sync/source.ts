@@ -1,13 +1,13 @@
 import { OperationError } from '../args/errors.ts';
 import { printable } from '../output/plain-text.ts';
 import { CommitTree } from './commit-tree.ts';
-import { withoutPasswords } from './git.ts';
+import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
 
 /**
  * The git repository and ref to sync. Without a branch, tag or commit, the default branch is used.
  */
-export interface Source {
+export interface GitSource {
   readonly url: string;
   readonly branch?: string;
   readonly tag?: string;
@@ -17,14 +17,14 @@ export interface Source {
   readonly signed?: boolean;
 }
 
-export interface FetchedCommit {
+interface FetchedCommit {
   readonly id: string;
   readonly subject: string;
   readonly tree: CommitTree;
 }
 
 /** Resolves the branch or tag to its current commit id, without fetching the commit. */
-export async function readHead(git: Git, source: Source): Promise<string> {
+export async function resolveRemoteHead(git: Git, source: GitSource): Promise<string> {
   const { url, branch, tag, commit } = source;
   if (commit !== undefined) return commit;
   const ref = refOf(source);
@@ -46,14 +46,18 @@ export async function readHead(git: Git, source: Source): Promise<string> {
   if (tag !== undefined) missing = `tag ${tag} (${ref})`;
   if (branch !== undefined) missing = `branch ${branch} (${ref})`;
   const hint = ids.has(`refs/tags/${branch}`) ? ', but such a tag: --tag follows it' : '';
-  throw new OperationError(printable(withoutPasswords(`${url} has no ${missing}${hint}`)));
+  throw new OperationError(printable(redactUrlCredentials(`${url} has no ${missing}${hint}`)));
 }
 
 /**
  * Makes a shallow fetch of the source's current commit.
- * @param head - the result of `readHead`. The branch may have moved on since then.
+ * @param head - the result of `resolveRemoteHead`. The branch may have moved on since then.
  */
-export async function fetchCommit(git: Git, source: Source, head: string): Promise<FetchedCommit> {
+export async function fetchCommit(
+  git: Git,
+  source: GitSource,
+  head: string,
+): Promise<FetchedCommit> {
   const { url, signed } = source;
   // git fetches only between repositories with the same hash function. The variable is used
   // because versions before 2.28 would refuse --object-format.
@@ -82,7 +86,7 @@ export async function fetchCommit(git: Git, source: Source, head: string): Promi
   return { id, subject, tree: new CommitTree(listing, git) };
 }
 
-function refOf({ branch, tag, commit }: Source): string {
+function refOf({ branch, tag, commit }: GitSource): string {
   if (tag !== undefined) return `refs/tags/${tag}`;
   return branch === undefined ? (commit ?? 'HEAD') : `refs/heads/${branch}`;
 }

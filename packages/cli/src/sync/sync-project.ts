@@ -6,33 +6,38 @@ import type { ApiClient } from '@muster/client';
 import { treesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { assertCurrent, explainOldVersion } from '../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { readDirectories } from '../directory/read-directory.ts';
-import { loadSending, storeWithTrees } from '../files/file-binder.ts';
-import type { Sender } from '../files/send-trees.ts';
-import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
+import { readUnitDirectories } from '../directory/read-directory.ts';
+import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
+import type { UploadContext } from '../files/upload-trees.ts';
+import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { waitForEndOfHold } from '../progress/wait-for-hold.ts';
-import { changeOf, requestedUnits } from '../projects/directory-change.ts';
-import { FailedRuns, stuckText } from '../projects/failed-runs.ts';
-import { withoutFiles } from '../projects/located-plan.ts';
+import { waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
+import { FailureLogCache, stuckMessage } from '../projects/failure-logs.ts';
+import { nullLocator } from '../projects/located-plan.ts';
 import type { LocatedPlan } from '../projects/located-plan.ts';
-import { explainRefusal, fetchPlan, printPlan, printRefusals } from '../projects/plan-project.ts';
+import {
+  fetchPlan,
+  printPlan,
+  printPlanRefusals,
+  throwUnitErrors,
+} from '../projects/plan-project.ts';
 import type { ProjectChange } from '../projects/plan-project.ts';
+import { buildProjectChange, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
-import { commitOrigin } from './commit-listing.ts';
+import { CommitCache, hashJson } from './commit-cache.ts';
+import type { CommitContent } from './commit-cache.ts';
+import { commitSourceLocator } from './commit-listing.ts';
 import { driftLines, driftOf } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { Git } from './git.ts';
-import { hashOf, LastRead } from './last-read.ts';
-import type { CommitContent } from './last-read.ts';
-import { fetchCommit, readHead } from './source.ts';
-import type { Source } from './source.ts';
+import { fetchCommit, resolveRemoteHead } from './source.ts';
+import type { GitSource } from './source.ts';
 
-export interface SyncOptions extends PlanOptions, Source {
+export interface SyncOptions extends PlanOptions, GitSource {
   readonly path?: readonly string[];
   /** The global option --timeout, in seconds. */
   readonly timeout?: number;
@@ -52,7 +57,7 @@ interface Sync extends Context {
 const defaultTimeoutSeconds = 300;
 
 /** The version of the cache format. Version 1 stored unit files without `[X-Files]`. */
-const noteVersion = 2;
+const cacheVersion = 2;
 
 /**
  * Applies a commit. If its units are those of the last sync, it only reports the drift, unless
@@ -67,7 +72,7 @@ export async function syncProject(context: Context, options: SyncOptions): Promi
     const { terminal } = context;
     terminal.printError(`waiting: ${error.message}`);
     const { timeout = defaultTimeoutSeconds } = options;
-    await waitForEndOfHold(client, { revision: 1, terminal, timeout });
+    await waitForEndOfRestoreHold(client, { revision: 1, terminal, timeout });
     await syncOnce(context, client, options);
   }
 }
@@ -77,8 +82,8 @@ function isHeldError(error: unknown): error is ApiError {
 }
 
 async function syncOnce(context: Context, client: ApiClient, options: SyncOptions): Promise<void> {
-  const { projects } = await client.projects().catch(explainOldVersion);
-  assertCurrent(context);
+  const { projects } = await client.projects().catch(throwUpgradeHint);
+  assertNotStale(context);
   const directory = mkdtempSync(path.join(tmpdir(), 'muster-sync-'));
   const limit = AbortSignal.timeout(Math.ceil((options.timeout ?? defaultTimeoutSeconds) * 1000));
   try {
@@ -98,10 +103,18 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const lastRead = new LastRead([noteVersion, url, branch, tag, signed, paths, options.project]);
+  const lastRead = new CommitCache([
+    cacheVersion,
+    url,
+    branch,
+    tag,
+    signed,
+    paths,
+    options.project,
+  ]);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
-  const head = await readHead(git, options);
+  const head = await resolveRemoteHead(git, options);
   const cached = last !== null && isKnown(last) && last.commit === head ? last : null;
   let drift: Drift | null = null;
   if (cached !== null) {
@@ -111,26 +124,26 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const directory = await readDirectories(paths, tree);
+    const directory = await readUnitDirectories(paths, tree);
     // Detect a commit that an older version synced without files, so that its undo is not reverted.
     const isUnchanged = isKnown({
       project: options.project ?? directory.project ?? '',
-      hash: hashOf(requestedUnits(directory.units)),
+      hash: hashJson(requestedUnits(directory.units)),
     });
-    const change = await changeOf(directory, { id: id.slice(0, 7), subject }, options, {
+    const change = await buildProjectChange(directory, { id: id.slice(0, 7), subject }, options, {
       terminal,
       connect,
       signal,
-      origin: commitOrigin(tree, git),
+      origin: commitSourceLocator(tree, git),
       ...(isUnchanged && { isUnchanged }),
     });
     const { units = [] } = change.request;
-    const content = { commit: id, project: change.project, units, hash: hashOf(units) };
+    const content = { commit: id, project: change.project, units, hash: hashJson(units) };
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || shouldReset(drift, options);
     // Re-upload trees that the cluster has lost, even if there is nothing to apply.
-    if (!isDue) await storeWithTrees(senderOf(sync), change.trees, async () => {});
+    if (!isDue) await storeAfterTreeUpload(senderOf(sync), change.trees, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     if (isHeldError(error)) throw error;
@@ -144,11 +157,11 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
 async function lacksTrees(client: ApiClient, { units }: CommitContent): Promise<boolean> {
   const named = units.flatMap(({ file = '' }) => treesNamedIn(file));
   if (named.length === 0) return false;
-  const safe = await (await loadSending()).safeTrees(client);
+  const safe = await (await importTreeUploader()).fetchIntactTrees(client);
   return named.some((digest) => !safe.has(digest));
 }
 
-function senderOf({ terminal, client, options, signal }: Sync): Sender {
+function senderOf({ terminal, client, options, signal }: Sync): UploadContext {
   return { terminal, client, signal, isText: options.output === 'text' };
 }
 
@@ -158,7 +171,7 @@ async function readDrift(
 ): Promise<Drift | null> {
   const plan = await client
     .planProject(project, { units })
-    .catch((error: unknown) => explainRefusal(terminal, withoutFiles, error));
+    .catch((error: unknown) => throwUnitErrors(terminal, nullLocator, error));
   const isUndo = projects.some((each) => each.project === project && each.restores !== null);
   return driftOf(plan, isUndo);
 }
@@ -180,14 +193,14 @@ async function apply(
   const planned = await fetchPlan(terminal, client, { ...change, request }, options);
   if (options.output === 'text') printPlan(terminal, planned, options);
   if (planned.plan.refusals.length > 0) {
-    printRefusals(terminal, planned);
+    printPlanRefusals(terminal, planned);
     throw new OperationError('nothing was changed');
   }
   // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
   const sender = { ...senderOf(sync), missing: planned.missing };
-  await storeWithTrees(sender, change.trees, store).catch((error: unknown) =>
-    explainRefusal(terminal, change.locator, error),
+  await storeAfterTreeUpload(sender, change.trees, store).catch((error: unknown) =>
+    throwUnitErrors(terminal, change.locator, error),
   );
   return planned.plan;
 }
@@ -213,7 +226,7 @@ async function report(
   const isStuck = sync.projects.some((each) => each.project === project && each.state === 'stuck');
   const stuck = isStuck && result === 'unchanged' ? await client.rollout(project) : null;
   if (output !== 'text') {
-    const rollout = stuck && (await new FailedRuns(client).added(stuck));
+    const rollout = stuck && (await new FailureLogCache(client).added(stuck));
     return printData(terminal, output, {
       result,
       project,
@@ -243,10 +256,10 @@ async function printStuck(
   { terminal, client, programName }: Sync,
   rollout: RolloutBody,
 ): Promise<void> {
-  const machineOf = machineLabels(await client.machines(), false);
+  const machineOf = machineLabeler(await client.machines(), false);
   const needsPrune = rollout.units.some(({ to, state }) => to === null && state === 'done');
-  const last = withMachineLabels(stuckText(rollout, programName, needsPrune), machineOf);
-  for (const line of await new FailedRuns(client).report(rollout, machineOf))
+  const last = withMachineLabels(stuckMessage(rollout, programName, needsPrune), machineOf);
+  for (const line of await new FailureLogCache(client).report(rollout, machineOf))
     terminal.printError(line);
   terminal.printError(printable(`warning: ${last}`));
 }

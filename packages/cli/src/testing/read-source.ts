@@ -1,7 +1,7 @@
 import type { FileSource, Manifest } from '@muster/core/files';
-import type { Origin } from '../files/listing.ts';
+import type { SourceLocator } from '../files/listing.ts';
 import type { LocalTree } from '../files/local-tree.ts';
-import { SourceReader } from '../files/source-reader.ts';
+import { FileSourceReader } from '../files/source-reader.ts';
 import type { Terminal } from '../output/terminal.ts';
 
 export const quietTerminal: Terminal = {
@@ -16,7 +16,7 @@ export const quietTerminal: Terminal = {
 };
 
 type Options = Partial<Pick<FileSource, 'sha256' | 'unpack'>> & {
-  readonly origin?: Origin;
+  readonly origin?: SourceLocator;
   readonly isProject?: boolean;
 };
 
@@ -26,7 +26,12 @@ export async function readSource(
   source: string,
   { sha256 = null, unpack = null, isProject = false, ...rest }: Options = {},
 ): Promise<LocalTree> {
-  const reader = new SourceReader({ terminal: quietTerminal, connect: null, isProject, ...rest });
+  const reader = new FileSourceReader({
+    terminal: quietTerminal,
+    connect: null,
+    isProject,
+    ...rest,
+  });
   const line = { index: 0, option: 'Files', destination: '/opt/x', architecture: null };
   const read = await reader.readPath({ ...line, source, isUrl: false, sha256, unpack }, folder);
   return read.tree;

@@ -2,29 +2,30 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
-import { failureAfterReasons, NothingToDoError, OperationError } from '../args/errors.ts';
-import { programDefaults } from '../args/program-defaults.ts';
+import { alreadyReportedError, NothingToDoError, OperationError } from '../args/errors.ts';
+import { behaviourByProgram } from '../args/program-behaviour.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Context } from '../connection/context.ts';
-import { openReporter, waitLimitMs } from '../progress/change-options.ts';
-import type { BlockOptions } from '../progress/change-options.ts';
+import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { UnitWaitOptions } from '../progress/change-options.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
-import { knownOrKeptUnits } from './known-units.ts';
-import type { SelectableUnit } from './known-units.ts';
-import { printChangeNotice, printProjectNotice, rollingWait } from './notices.ts';
-import { ownUnits } from './own-units.ts';
-import { printWarnings } from './print-warnings.ts';
+import { fetchUnitsIncludingKept } from './fetch-units.ts';
+import type { SelectableUnit } from './fetch-units.ts';
+import { printFailedChangeNotice, printManualChangeNotice, rollingWait } from './notices.ts';
+import { unitsOfThisProcess } from './own-units.ts';
+import { printUnitWarnings } from './print-warnings.ts';
 import { selectUnits } from './select-units.ts';
-import { templateHint } from './template-hint.ts';
+import { instanceNeededHint } from './template-hint.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
-export const heldNotice = 'The cluster was restored, so this takes effect with "musterctl accept".';
+export const restoreHoldNotice =
+  'The cluster was restored, so this takes effect with "musterctl accept".';
 
 /** The request for one unit, without its name. */
 type UnitChange = Omit<UnitRequest, 'name'>;
 
 /** The request that a verb makes for a unit, or the reason why it makes none. */
-export type Choice =
+export type UnitDecision =
   | {
       readonly type: 'request';
       readonly change: UnitChange;
@@ -36,12 +37,12 @@ export type Choice =
   | { readonly type: 'inactive' }
   | { readonly type: 'refuse'; readonly message: string };
 
-export interface ChangePlan {
+interface UnitChangePlan {
   readonly verb: 'stop' | 'unload' | 'restart';
   readonly args: readonly string[];
-  readonly options: BlockOptions;
+  readonly options: UnitWaitOptions;
   /** @param isMatched - true if only a pattern selected the unit; a refusal is then not reported */
-  readonly choose: (unit: SelectableUnit, isMatched: boolean) => Choice;
+  readonly choose: (unit: SelectableUnit, isMatched: boolean) => UnitDecision;
   /** Runs before anything is written, and may refuse by throwing. */
   readonly approve?: (requests: readonly UnitRequest[]) => Promise<void>;
   readonly until: WaitTarget;
@@ -50,7 +51,7 @@ export interface ChangePlan {
 }
 
 /** Runs stop, unload or restart on existing units. A rejected unit does not block the others. */
-export async function changeUnits(context: Context, plan: ChangePlan): Promise<void> {
+export async function changeUnits(context: Context, plan: UnitChangePlan): Promise<void> {
   const { terminal, programName } = context;
   const { verb, options, until, machines = null } = plan;
   const client = context.connect();
@@ -64,32 +65,32 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
   });
-  if (verb === 'restart') printWarnings(context, results);
-  else printProjectNotice(context, results);
-  printChangeNotice(context, results);
+  if (verb === 'restart') printUnitWarnings(context, results);
+  else printManualChangeNotice(context, results);
+  printFailedChangeNotice(context, results);
   const mayWait = ({ name }: UnitResultBody): boolean =>
     options.block && !isHeld && !chosen.unplaced.has(name);
-  const { waited, triggered } = sortUnits(results, programName, mayWait);
+  const { waited, triggered } = splitWaitedAndTriggered(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
-  if (isHeld) terminal.printError(heldNotice);
+  if (isHeld) terminal.printError(restoreHoldNotice);
   await waitForUnits(output, {
     units: waited,
     until,
     machines,
     ...rollingWait(results),
     afterRevision: revision,
-    limitMs: waitLimitMs(options),
+    limitMs: waitTimeoutMs(options),
   });
-  reportConflicts(results);
+  throwOnConflicts(results);
   const problems = chosen.problems + written.problems;
   if (problems > 0) {
-    throw failureAfterReasons(programName, `${problems} of the arguments could not be done`);
+    throw alreadyReportedError(programName, `${problems} of the arguments could not be done`);
   }
   if (!isHeld) reporter.finished(waited, verb);
 }
 
 /** @throws {OperationError} if the server gave up on a unit because others kept changing it */
-export function reportConflicts(
+export function throwOnConflicts(
   results: readonly { readonly name: string; readonly result: string }[],
 ): void {
   const busy = results.filter(({ result }) => result === 'conflict').map(({ name }) => name);
@@ -103,18 +104,18 @@ export function reportConflicts(
  * process runs in is never waited for.
  * @param mayWait - whether the program may wait for a changed unit
  */
-export function sortUnits<
+export function splitWaitedAndTriggered<
   T extends { readonly name: string; readonly isGlobal: boolean; readonly result: string },
 >(
   results: readonly T[],
   programName: ProgramName,
   mayWait: (unit: T) => boolean,
 ): { waited: string[]; triggered: T[] } {
-  const { skipsUnchanged, waitsForGlobals } = programDefaults[programName];
+  const { skipsUnchanged, waitsForGlobals } = behaviourByProgram[programName];
   const changed = results.filter(
     ({ result }) => result !== 'conflict' && !(skipsUnchanged && result === 'unchanged'),
   );
-  const own = ownUnits();
+  const own = unitsOfThisProcess();
   const isWaited = (unit: T): boolean =>
     mayWait(unit) && (waitsForGlobals || !unit.isGlobal) && !own.has(unit.name);
   return {
@@ -124,14 +125,14 @@ export function sortUnits<
 }
 
 /** Finds the units that the arguments name. Reports missing ones; `problems` is their number. */
-export async function chooseUnits(
+export async function resolveUnitArguments(
   context: Context,
   reporter: UnitReporter,
   args: readonly string[],
 ): Promise<ReturnType<typeof selectUnits<SelectableUnit>> & { readonly problems: number }> {
-  const selection = selectUnits(args, await knownOrKeptUnits(context.connect(), args));
+  const selection = selectUnits(args, await fetchUnitsIncludingKept(context.connect(), args));
   for (const name of selection.missing) reporter.missing(name);
-  if (!programDefaults[context.programName].forgivesMissing) {
+  if (!behaviourByProgram[context.programName].forgivesMissing) {
     return { ...selection, problems: selection.missing.length };
   }
   if (selection.units.length === 0) throw new NothingToDoError('Units not found in registry');
@@ -141,7 +142,7 @@ export async function chooseUnits(
 async function choose(
   context: Context,
   reporter: UnitReporter,
-  plan: ChangePlan,
+  plan: UnitChangePlan,
 ): Promise<{
   requests: readonly UnitRequest[];
   unplaced: ReadonlySet<string>;
@@ -149,7 +150,7 @@ async function choose(
   problems: number;
 }> {
   const { programName } = context;
-  const selection = await chooseUnits(context, reporter, plan.args);
+  const selection = await resolveUnitArguments(context, reporter, plan.args);
   let { problems } = selection;
   const requests: UnitRequest[] = [];
   const unplaced = new Set<string>();
@@ -159,14 +160,15 @@ async function choose(
     const { isTemplate } = parseUnitName(unit.name);
     // A template never runs, even if it is loaded.
     const neverRuns = plan.verb !== 'unload' && isTemplate;
-    const choice: Choice = neverRuns ? { type: 'inactive' } : plan.choose(unit, isMatched);
+    const choice: UnitDecision = neverRuns ? { type: 'inactive' } : plan.choose(unit, isMatched);
     if (choice.type === 'request') {
       requests.push({ name: unit.name, ...choice.change });
       if (choice.isUnplaced === true) unplaced.add(unit.name);
       if (choice.hasRequestedState === true) inRequestedState.add(unit.name);
     } else if (!isMatched) {
       const isHinted = choice.type === 'inactive' && programName === 'musterctl' && isTemplate;
-      if (isHinted) reporter.refused(unit.name, templateHint(`musterctl ${plan.verb}`, unit.name));
+      if (isHinted)
+        reporter.refused(unit.name, instanceNeededHint(`musterctl ${plan.verb}`, unit.name));
       else if (choice.type === 'inactive') reporter.inactive(unit.name, plan.verb);
       else reporter.refused(unit.name, choice.message);
       problems += 1;

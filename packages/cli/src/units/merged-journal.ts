@@ -3,10 +3,10 @@ import { realTimer } from '@muster/core';
 import { positionAfter } from '@muster/protocol';
 import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/api-errors.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { hostNameReader } from '../connection/host-names.ts';
-import { entryText, missingText } from '../output/journal-lines.ts';
+import { hostNameRefresher } from '../connection/host-names.ts';
+import { formatJournalEntry, missingJournalMessage } from '../output/journal-lines.ts';
 import { machineLabel, shortId } from '../output/machine-label.ts';
 
 const retryMs = 1000;
@@ -30,9 +30,9 @@ export async function showMergedJournal(context: Context, plan: Plan): Promise<v
     for (const line of lines) {
       if (line.type === 'error') throw new ApiError(400, { error: line });
       if (line.type === 'entry')
-        texts.push(`${entryText(line, format, await hostOf(line.machine))}\n`);
+        texts.push(`${formatJournalEntry(line, format, await hostOf(line.machine))}\n`);
       if (line.type === 'missing') {
-        terminal.printError(missingText(line, await hostOf(line.machine), Date.now()));
+        terminal.printError(missingJournalMessage(line, await hostOf(line.machine), Date.now()));
         isComplete &&= line.leftAt !== null;
       }
       if (limit !== null && (line.type === 'current' || texts.length > 2 * limit)) {
@@ -70,7 +70,7 @@ async function* resumedLines(
       throw new UnreachableError('musterd ended the journal early');
     } catch (error) {
       if (signal.aborted) return;
-      if (beganAt === null || request.follow !== true || !isUnavailable(error)) throw error;
+      if (beganAt === null || request.follow !== true || !isUnavailableError(error)) throw error;
       if (!isReported) terminal.printError(`-- ${error.message}; trying again --`);
       isReported = true;
     }
@@ -91,7 +91,7 @@ function hostFinder({ environment, connect }: Context): (id: string) => Promise<
   return async (id) => {
     if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);
     if (!seen.has(id) && machineLabel(id, null, false) === shortId(id))
-      await hostNameReader()(connect());
+      await hostNameRefresher()(connect());
     seen.add(id);
     return machineLabel(id, null, false);
   };

@@ -1,7 +1,7 @@
 import { templateOf } from '@muster/core';
 import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
-import { groupsOf, nameList } from '../output/fold-names.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 
 interface ChangedUnit {
   readonly name: string;
@@ -10,7 +10,7 @@ interface ChangedUnit {
 }
 
 /** Prints a line for each project whose units a command has changed by hand. */
-export function printProjectNotice(
+export function printManualChangeNotice(
   { terminal }: Pick<Context, 'terminal'>,
   units: readonly ChangedUnit[],
 ): void {
@@ -18,8 +18,8 @@ export function printProjectNotice(
     ({ project, result }) =>
       project !== undefined && !['unchanged', 'conflict', 'absent'].includes(result),
   );
-  for (const group of groupsOf(changed, ({ project = '' }) => project)) {
-    const names = nameList(group.map(({ name }) => name));
+  for (const group of groupInOrder(changed, ({ project = '' }) => project)) {
+    const names = shortNameList(group.map(({ name }) => name));
     const [belong, them] = group.length === 1 ? ['belongs', 'it'] : ['belong', 'them'];
     terminal.printError(
       `note: ${names} ${belong} to project ${group[0].project}. This change stays until the directory changes ${them}, or \`apply --reset\`.`,
@@ -28,7 +28,7 @@ export function printProjectNotice(
 }
 
 /** Prints how a failed rolling change affects the units that were just written. */
-export function printChangeNotice(
+export function printFailedChangeNotice(
   { terminal }: Pick<Context, 'terminal'>,
   results: readonly UnitResultBody[],
 ): void {
@@ -37,15 +37,15 @@ export function printChangeNotice(
   );
   for (const { name, desiredState, failedChange: change } of held) {
     if (change?.unit !== name || change.next === null || desiredState !== 'loaded') continue;
-    terminal.printError(`note: ${stopConsequence(change)}`);
+    terminal.printError(`note: ${stopResumesChangeWarning(change)}`);
   }
   const launched = held.filter(
     ({ desiredState, isRolling }) => desiredState === 'launched' && isRolling !== true,
   );
   const keyOf = (each: UnitResultBody): string => `${each.failedChange?.name} ${each.getsGoodFile}`;
-  for (const group of groupsOf(launched, keyOf)) {
+  for (const group of groupInOrder(launched, keyOf)) {
     const [{ failedChange, getsGoodFile }] = group;
-    const names = nameList(group.map(({ name }) => name));
+    const names = shortNameList(group.map(({ name }) => name));
     const s = group.length === 1 ? 's' : '';
     const effect =
       getsGoodFile === true
@@ -56,7 +56,7 @@ export function printChangeNotice(
 }
 
 /** Notes which units fall back to their last good file because of a move or drain. */
-export function printMoveNotice(
+export function printGoodFileFallbackNotice(
   terminal: Context['terminal'],
   { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
 ): void {
@@ -68,7 +68,7 @@ export function printMoveNotice(
 }
 
 /** Explains that stopping the failed instance resumes its rolling change, and how to go back. */
-export function stopConsequence({ name, unit, next, project }: FailedChangeBody): string {
+export function stopResumesChangeWarning({ name, unit, next, project }: FailedChangeBody): string {
   const back =
     project === undefined
       ? 'To go back, run `musterctl start --replace --rolling` with the old file.'

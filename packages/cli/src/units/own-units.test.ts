@@ -1,4 +1,4 @@
-import { unitsOf } from './own-units.ts';
+import { parseCgroupUnits } from './own-units.ts';
 
 test.each<[string, string, string[]]>([
   ['a service', '0::/system.slice/once.service\n', ['system.slice', 'once.service']],
@@ -22,5 +22,5 @@ test.each<[string, string, string[]]>([
   ],
   ['no unit', '0::/\n', []],
 ])('%s', (_, text, units) => {
-  expect([...unitsOf(text)]).toEqual(units);
+  expect([...parseCgroupUnits(text)]).toEqual(units);
 });

@@ -5,9 +5,9 @@ import { isUnitType, parseUnitName } from '@muster/core';
  * Returns the systemd units that this process runs in. The program must not wait for them: a unit
  * whose `ExecStopPost=` runs `musterctl destroy` on itself ends only after musterctl.
  */
-export function ownUnits(): ReadonlySet<string> {
+export function unitsOfThisProcess(): ReadonlySet<string> {
   try {
-    return unitsOf(readFileSync('/proc/self/cgroup', 'utf8'));
+    return parseCgroupUnits(readFileSync('/proc/self/cgroup', 'utf8'));
   } catch {
     // Without cgroups there is no systemd unit that could be waiting for this process.
     return new Set();
@@ -15,7 +15,7 @@ export function ownUnits(): ReadonlySet<string> {
 }
 
 /** Extracts unit names from /proc/PID/cgroup, whose lines are `ID:CONTROLLERS:PATH`. */
-export function unitsOf(text: string): ReadonlySet<string> {
+export function parseCgroupUnits(text: string): ReadonlySet<string> {
   const parts = text.split('\n').flatMap((line) => line.split(':').slice(2).join(':').split('/'));
   // systemd escapes cgroup names with a leading `_` if they could clash with kernel files.
   const names = parts.map((part) => part.replace(/^_/, ''));

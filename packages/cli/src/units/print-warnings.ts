@@ -2,7 +2,7 @@ import type { UnitResultBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 
 /** Prints the warnings that musterd returned for each unit. */
-export function printWarnings(
+export function printUnitWarnings(
   { terminal }: Context,
   units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[],
 ): void {

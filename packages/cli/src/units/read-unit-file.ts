@@ -14,7 +14,7 @@ import type { UnitFile } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import { readLimited } from '../args/read-file.ts';
-import { placeholdersFor } from '../directory/quadlet-files.ts';
+import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
 
 /**
  * Returns the text of a unit file. The files that a Quadlet file names are appended, so that its
@@ -28,7 +28,7 @@ export function readUnitFile(file: string): string {
   // A syntax error is reported later, when the text is validated.
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
-    ...placeholdersFor(file, text, own.options),
+    ...quadletPlaceholderOptions(file, text, own.options),
     ...embeddedOptions(own, (name) => readNamed(path.join(path.dirname(file), name))),
   ];
   return `${text}\n\n${serializeUnitFile({ options })}`;
@@ -41,7 +41,7 @@ function readNamed(file: string): UnitFile | undefined {
   if (parsed instanceof UnitFileSyntaxError) {
     throw new UsageError(`${file}:${parsed.line}: ${parsed.reason}`);
   }
-  const options = [...parsed.options, ...placeholdersFor(file, text, parsed.options)];
+  const options = [...parsed.options, ...quadletPlaceholderOptions(file, text, parsed.options)];
   if (options.length === 0) throw new UsageError(`${file} is empty: it needs at least its section`);
   return { options };
 }

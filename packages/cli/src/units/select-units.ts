@@ -1,8 +1,8 @@
 import { compileGlob, quadletUnitName } from '@muster/core';
-import { expandRanges } from '../args/expand-ranges.ts';
+import { expandBraces } from '../args/expand-braces.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
 
-export interface Selection<T> {
+interface UnitSelection<T> {
   /** Each unit once, in the order of the arguments. The matches of a pattern are sorted by name. */
   readonly units: readonly T[];
   /** The names of units that only a pattern selected. */
@@ -15,12 +15,12 @@ export interface Selection<T> {
 export function selectUnits<T extends { readonly name: string }>(
   args: readonly string[],
   units: readonly T[],
-): Selection<T> {
+): UnitSelection<T> {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
   const selected = new Map<string, T>();
   const matched = new Set<string>();
   const missing: string[] = [];
-  for (const argument of args.flatMap(expandRanges)) {
+  for (const argument of args.flatMap(expandBraces)) {
     if (isPattern(argument)) {
       const found = matchUnits(argument, units);
       for (const unit of found) {

@@ -1,17 +1,17 @@
 import type { ApiError } from '@muster/client';
 import { decodeText, locateOptions, parseIfValid, serializeUnitFile } from '@muster/core';
-import { programDefaults } from '../args/program-defaults.ts';
+import { behaviourByProgram } from '../args/program-behaviour.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import { readLimited } from '../args/read-file.ts';
-import { placeOfLine } from '../directory/merge-options.ts';
-import { templateHint } from './template-hint.ts';
+import { locationOfMergedLine } from '../directory/merge-options.ts';
+import { instanceNeededHint } from './template-hint.ts';
 import type { UnitSource } from './unit-sources.ts';
-import { lineOf } from './verify-unit.ts';
+import { findLineOfMessage } from './verify-unit.ts';
 
 type Problem = ApiError['units'][number];
 
 /** The messages about units that the API refused, and whether the other units can still be sent. */
-export interface Refusal {
+interface SubmitRefusal {
   readonly lines: readonly string[];
   /** The units to resend without their file, keeping the stored one. Null means do not retry. */
   readonly kept: ReadonlySet<string> | null;
@@ -22,10 +22,10 @@ export function describeRefusal(
   problems: readonly Problem[],
   sources: readonly UnitSource[],
   { programName, verb }: { readonly programName: ProgramName; readonly verb: 'load' | 'start' },
-): Refusal {
+): SubmitRefusal {
   const byName = new Map(sources.map((source) => [source.name, source]));
   const others = problems.filter(({ code }) => code !== 'other-content');
-  if (programDefaults[programName].keepsOtherContent && others.length === 0) {
+  if (behaviourByProgram[programName].keepsOtherContent && others.length === 0) {
     return {
       lines: problems.map((problem) => differenceText(problem, byName.get(problem.name))),
       kept: new Set(problems.map(({ name }) => name)),
@@ -37,7 +37,7 @@ export function describeRefusal(
     const source = byName.get(problem.name);
     const description = text(problem, source);
     if (problem.code !== 'template') return description;
-    const hint = templateHint(`${programName} ${verb}`, source?.path ?? problem.name);
+    const hint = instanceNeededHint(`${programName} ${verb}`, source?.path ?? problem.name);
     if (programName === 'fleetctl') return `${description}: ${hint}`;
     return verb === 'load'
       ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
@@ -57,8 +57,9 @@ function problemText(problem: Problem, source: UnitSource | undefined): string {
 function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
   const { merged, path = null } = source ?? {};
   const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
-  const at = line ?? lineOf(reason, [...locateOptions(text ?? '')]);
-  const place = merged === undefined ? { path: path ?? name, line: at } : placeOfLine(merged, at);
+  const at = line ?? findLineOfMessage(reason, [...locateOptions(text ?? '')]);
+  const place =
+    merged === undefined ? { path: path ?? name, line: at } : locationOfMergedLine(merged, at);
   return place.line === null ? place.path : `${place.path}:${place.line}`;
 }
 

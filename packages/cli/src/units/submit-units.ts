@@ -3,33 +3,37 @@ import type { ApiClient } from '@muster/client';
 import { parseUnitName, serializeUnitFile } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
-import { programDefaults } from '../args/program-defaults.ts';
+import { alreadyReportedError, OperationError, UsageError } from '../args/errors.ts';
+import { behaviourByProgram } from '../args/program-behaviour.ts';
 import type { Context } from '../connection/context.ts';
 import { isPattern } from '../directory/file-names.ts';
-import { problemLine } from '../directory/problems.ts';
-import { FileBinder, loadSending, storeWithTrees } from '../files/file-binder.ts';
+import { formatProblem } from '../directory/problems.ts';
+import {
+  FilesResolver,
+  importTreeUploader,
+  storeAfterTreeUpload,
+} from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import { openReporter, waitLimitMs } from '../progress/change-options.ts';
-import type { BlockOptions } from '../progress/change-options.ts';
-import { askGenerator } from './ask-generator.ts';
-import { reportConflicts, sortUnits } from './change-units.ts';
-import { knownUnits } from './known-units.ts';
-import { printChangeNotice, printProjectNotice, rollingWait } from './notices.ts';
-import { printWarnings } from './print-warnings.ts';
+import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { UnitWaitOptions } from '../progress/change-options.ts';
+import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
+import { checkQuadlets } from './check-quadlets.ts';
+import { fetchUnitsForArguments } from './fetch-units.ts';
+import { printFailedChangeNotice, printManualChangeNotice, rollingWait } from './notices.ts';
+import { printUnitWarnings } from './print-warnings.ts';
 import { readUnitFile } from './read-unit-file.ts';
 import { matchUnits } from './select-units.ts';
 import { describeRefusal } from './submit-refusal.ts';
-import { addTemplates, findSources, unreadDropIns } from './unit-sources.ts';
+import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
-export interface LaunchOptions extends BlockOptions {
+export interface LaunchOptions extends UnitWaitOptions {
   readonly replace?: boolean;
   readonly rolling?: boolean;
 }
 
-export interface Submission {
+interface UnitSubmission {
   readonly args: readonly string[];
   readonly replace?: boolean;
   /** Whether running instances are restarted with the new file one at a time (a rolling update). */
@@ -49,7 +53,7 @@ export interface Submission {
  */
 export async function submitUnits(
   context: Context,
-  submission: Submission,
+  submission: UnitSubmission,
 ): Promise<{
   revision: number;
   results: (UnitResultBody & { isStoredOnly: boolean })[];
@@ -60,11 +64,11 @@ export async function submitUnits(
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
   if (submission.replace)
-    printProjectNotice(
+    printManualChangeNotice(
       context,
       units.filter(({ isNewContent }) => isNewContent),
     );
-  printChangeNotice(context, units);
+  printFailedChangeNotice(context, units);
   return {
     revision,
     loadedOnly,
@@ -75,7 +79,7 @@ export async function submitUnits(
 /** Uploads the trees that the requests refer to, and then writes the units. */
 async function writeUnits(
   { terminal, connect }: Context,
-  { output = 'text' }: Submission,
+  { output = 'text' }: UnitSubmission,
   requests: readonly UnitRequest[],
   read: LocalTrees,
 ): ReturnType<ApiClient['writeUnits']> {
@@ -85,14 +89,14 @@ async function writeUnits(
   const named = new Set(requests.flatMap(({ file = '' }) => treesNamedIn(file)));
   const trees = new Map([...read].filter(([digest]) => named.has(digest)));
   // Do a dry run first, so that invalid units are rejected before their files are uploaded.
-  const unsent = await (await loadSending()).unsentTrees(client, trees);
+  const unsent = await (await importTreeUploader()).treesNeedingUpload(client, trees);
   if (unsent.length > 0) await client.planUnits({ units: requests, destroy: [] });
   const sender = { terminal, client, isText: output === 'text' };
-  return storeWithTrees(sender, trees, () => client.writeUnits(requests));
+  return storeAfterTreeUpload(sender, trees, () => client.writeUnits(requests));
 }
 
 /** The API's response to a request that was built from unit files and names. */
-export interface Sent<T> {
+interface SendUnitsResult<T> {
   readonly answer: T;
   /** The names of units that are not started, such as the template of an instance. */
   readonly storedOnly: ReadonlySet<string>;
@@ -108,17 +112,17 @@ export async function sendUnits<
   T extends { readonly units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[] },
 >(
   context: Context,
-  { args, replace = false, rolling = false, desiredState }: Submission,
+  { args, replace = false, rolling = false, desiredState }: UnitSubmission,
   send: (requests: readonly UnitRequest[], trees: LocalTrees) => Promise<T>,
-): Promise<Sent<T>> {
+): Promise<SendUnitsResult<T>> {
   const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
-  const { submitsTemplates } = programDefaults[context.programName];
+  const { submitsTemplates } = behaviourByProgram[context.programName];
   const sources = submitsTemplates
-    ? addTemplates(found)
+    ? addTemplatesOfInstances(found)
     : await copyTemplates(client, found, replace);
   const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
   const { texts, trees } = await readTexts(context, sources, replace);
@@ -130,9 +134,11 @@ export async function sendUnits<
     }),
   );
   const answer = await sendOrExplain(context, (each) => send(each, trees), { requests, sources });
-  printWarnings(context, answer.units);
+  printUnitWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
-  for (const [name, refusal] of askGenerator(requests.map(({ name, file = '' }) => [name, file]))) {
+  for (const [name, refusal] of checkQuadlets(
+    requests.map(({ name, file = '' }) => [name, file]),
+  )) {
     context.terminal.printError(`warning: ${name}: ${refusal}`);
   }
   const storedOnly = new Set(
@@ -149,19 +155,19 @@ function readSources(
   { terminal, programName }: Context,
   args: readonly string[],
 ): readonly UnitSource[] {
-  const { sources, problems } = findSources(args);
+  const { sources, problems } = findUnitSources(args);
   for (const problem of problems) {
-    const text = problemLine(problem);
+    const text = formatProblem(problem);
     if (problem.kind === 'unreadable')
       throw new UsageError(problem.line === null ? `cannot read ${text}` : text);
     if (problem.kind === 'unused') terminal.printError(`warning: ${text}`);
     if (problem.kind === 'invalid') terminal.printError(text);
   }
   if (problems.some(({ kind }) => kind === 'invalid'))
-    throw failureAfterReasons(programName, 'nothing was stored');
+    throw alreadyReportedError(programName, 'nothing was stored');
   if (problems.length > 0 && sources.length === 0)
     throw new UsageError(`there is no unit file in ${args.join(', ')}`);
-  for (const warning of unreadDropIns(sources)) terminal.printError(warning);
+  for (const warning of ignoredDropInWarnings(sources)) terminal.printError(warning);
   return sources;
 }
 
@@ -173,7 +179,7 @@ async function findLoadedOnly(
   const names = new Set(
     sources.filter(({ merged }) => merged?.desiredState === 'loaded').map(({ name }) => name),
   );
-  for (const { name, desiredState } of await knownUnits(client, [...names])) {
+  for (const { name, desiredState } of await fetchUnitsForArguments(client, [...names])) {
     if (desiredState === 'launched') names.delete(name);
   }
   return names;
@@ -199,9 +205,9 @@ export async function launchUnits(
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');
-  const { waited, triggered } = sortUnits(named, programName, () => options.block);
+  const { waited, triggered } = splitWaitedAndTriggered(named, programName, () => options.block);
   for (const unit of triggered) reporter.triggered(unit, loadedOnly.has(unit.name) ? 'load' : verb);
-  const limitMs = waitLimitMs(options);
+  const limitMs = waitTimeoutMs(options);
   const wait = (units: readonly string[], until: 'loaded' | 'launched', spentMs: number) =>
     waitForUnits(output, {
       units,
@@ -216,7 +222,7 @@ export async function launchUnits(
   const toLoad = waited.filter((name) => loadedOnly.has(name));
   await wait(toStart, desiredState, 0);
   await wait(toLoad, 'loaded', Date.now() - began);
-  reportConflicts(results);
+  throwOnConflicts(results);
 }
 
 /** Reads the unit files, and the sources that they name. */
@@ -225,7 +231,7 @@ async function readTexts(
   sources: readonly UnitSource[],
   replace: boolean,
 ): Promise<{ texts: Map<UnitSource, string>; trees: LocalTrees }> {
-  const binder = new FileBinder({
+  const binder = new FilesResolver({
     terminal,
     connect,
     isProject: false,
@@ -244,7 +250,7 @@ async function readTexts(
 function requestFor(
   { name, isStoredOnly }: UnitSource,
   file: string | undefined,
-  { replace, rolling, desiredState }: Pick<Submission, 'replace' | 'rolling' | 'desiredState'>,
+  { replace, rolling, desiredState }: Pick<UnitSubmission, 'replace' | 'rolling' | 'desiredState'>,
 ): UnitRequest {
   return {
     name,
@@ -270,7 +276,7 @@ async function refuseLaunched(
 ): Promise<void> {
   const names = sources.filter(({ isStoredOnly }) => !isStoredOnly).map(({ name }) => name);
   const requested = new Set(names);
-  const launched = (await knownUnits(client, names)).filter(
+  const launched = (await fetchUnitsForArguments(client, names)).filter(
     ({ name, desiredState }) => requested.has(name) && desiredState === 'launched',
   );
   if (launched.length === 0) return;
@@ -308,7 +314,7 @@ async function copyTemplates(
 ): Promise<UnitSource[]> {
   const instances = sources.filter(({ template }) => template !== null);
   const names = instances.flatMap(({ name, template }) => [name, template?.name ?? name]);
-  const known = new Set((await knownUnits(client, names)).map(({ name }) => name));
+  const known = new Set((await fetchUnitsForArguments(client, names)).map(({ name }) => name));
   return sources.map((source) => {
     const { name, template } = source;
     if (template === null) return source;
@@ -333,7 +339,7 @@ async function sendOrExplain<T>(
     const { lines, kept } = describeRefusal(error.units, batch.sources, { programName, verb });
     for (const line of lines) terminal.printError(line);
     if (kept === null) {
-      throw failureAfterReasons(programName, 'nothing was stored', { cause: error });
+      throw alreadyReportedError(programName, 'nothing was stored', { cause: error });
     }
     const requests = batch.requests.map(({ file, ...request }) =>
       file === undefined || kept.has(request.name) ? request : { file, ...request },

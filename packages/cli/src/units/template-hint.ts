@@ -6,14 +6,14 @@ import { parseUnitName } from '@muster/core';
  * @param file - a unit's name, or the path of the template's file
  * @param instance - the name of the instance; '' for the template itself
  */
-export function typedName(file: string, instance: string): string {
+export function shortInstanceArgument(file: string, instance: string): string {
   const { prefix, type } = parseUnitName(path.basename(file));
   const suffix = type === 'service' ? '' : `.${type}`;
   return path.join(path.dirname(file), `${prefix}@${instance}${suffix}`);
 }
 
 /** Explains to the user that a verb needs an instance, not the template. */
-export function templateHint(command: string, file: string): string {
+export function instanceNeededHint(command: string, file: string): string {
   const name = path.basename(file);
-  return `${name} is a template; for an instance of it, type: ${command} ${typedName(file, '1')}`;
+  return `${name} is a template; for an instance of it, type: ${command} ${shortInstanceArgument(file, '1')}`;
 }

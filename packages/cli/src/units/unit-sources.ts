@@ -9,15 +9,15 @@ import {
   unsupportedQuadlet,
 } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { expandRanges } from '../args/expand-ranges.ts';
+import { expandBraces } from '../args/expand-braces.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import { diskTree } from '../directory/disk-tree.ts';
-import { fileNameOf, hasType, unitNameOf } from '../directory/file-names.ts';
+import { hasUnitType, unitFileNameOf, unitNameOf } from '../directory/file-names.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
-import { inspectDirectories } from '../directory/read-directory.ts';
+import { isVolumeOrNetwork } from '../directory/quadlet-files.ts';
+import { inspectUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
-import { unitsBelow } from '../directory/units-below.ts';
-import { isPartName } from '../directory/quadlet-files.ts';
+import { subdirectoryHint } from '../directory/subdirectory-hint.ts';
 
 /** A unit that the command line names, and where its content comes from. */
 export interface UnitSource {
@@ -38,7 +38,7 @@ export interface UnitSource {
   readonly merged?: DirectoryUnit;
 }
 
-export interface FoundSources {
+interface FoundUnitSources {
   /** The units, without duplicates. */
   readonly sources: readonly UnitSource[];
   /** The problems in the directories. Units that could not be read are not in `sources`. */
@@ -53,18 +53,18 @@ export interface FoundSources {
  * The directories are layers.
  * @throws {UsageError} if a path does not exist, or if two files are for the same unit
  */
-export function findSources(args: readonly string[]): FoundSources {
-  const given = withoutParts(args.flatMap(expandRanges)).map(sourceOrDirectory);
+export function findUnitSources(args: readonly string[]): FoundUnitSources {
+  const given = withoutParts(args.flatMap(expandBraces)).map(sourceOrDirectory);
   const directories = given.filter((each) => typeof each === 'string');
   const { units, problems, project } =
     directories.length === 0
       ? { units: [], problems: [], project: null }
-      : inspectDirectories(directories, { followsAllLinks: true });
+      : inspectUnitDirectories(directories, { followsAllLinks: true });
   for (const { kind, path: directory, message } of problems) {
     if (kind === 'empty') {
       const empty = directories.includes(directory) ? [directory] : directories;
       throw new UsageError(
-        `there is no unit file in ${directory}${unitsBelow(empty, diskTree(empty))}`,
+        `there is no unit file in ${directory}${subdirectoryHint(empty, diskTree(empty))}`,
       );
     }
     if (directories.includes(directory))
@@ -78,7 +78,7 @@ export function findSources(args: readonly string[]): FoundSources {
 }
 
 /** Returns a warning for each directory of drop-ins beside a file that is read on its own. */
-export function unreadDropIns(sources: readonly UnitSource[]): string[] {
+export function ignoredDropInWarnings(sources: readonly UnitSource[]): string[] {
   const merged = new Set(sources.map((source) => source.merged?.path));
   const files = sources.flatMap(({ name, path: file, template }) => {
     if (file !== null) return merged.has(file) ? [] : [file];
@@ -98,7 +98,7 @@ export function unreadDropIns(sources: readonly UnitSource[]): string[] {
 }
 
 /** Adds the template files of instances. Each template comes before its instances. */
-export function addTemplates(sources: readonly UnitSource[]): UnitSource[] {
+export function addTemplatesOfInstances(sources: readonly UnitSource[]): UnitSource[] {
   return eachOnce(
     sources.flatMap((source) => {
       const { template } = source;
@@ -144,7 +144,7 @@ function withoutParts(args: readonly string[]): string[] {
     if (unsupported !== null && isFile(argument))
       throw new UsageError(`${argument}: ${unsupported}`);
   }
-  const units = args.filter((argument) => !(isPartName(argument) && isFile(argument)));
+  const units = args.filter((argument) => !(isVolumeOrNetwork(argument) && isFile(argument)));
   if (units.length > 0 || args.length === 0) return units;
   throw new UsageError(
     `${args[0]} is not a unit: it is made where a container that names it starts`,
@@ -165,8 +165,8 @@ function findFile(directory: string, name: string): string | null {
 function sourceOrDirectory(argument: string): UnitSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
-  const fileName = fileNameOf(path.basename(argument));
-  if (hasType(argument) && isFile(argument)) {
+  const fileName = unitFileNameOf(path.basename(argument));
+  if (hasUnitType(argument) && isFile(argument)) {
     return { name, path: path.normalize(argument), template: null, isStoredOnly: false };
   }
   const file = findFile(directory, fileName);
@@ -194,9 +194,9 @@ function sourceOrDirectory(argument: string): UnitSource | string {
  */
 function refuseMisnamed(argument: string): void {
   const [, unitFileName] = /^(.+\.([a-z]+))\.[^.]+$/i.exec(path.basename(argument)) ?? [];
-  if (unitFileName === undefined || !hasType(unitFileName) || !isFile(argument)) return;
+  if (unitFileName === undefined || !hasUnitType(unitFileName) || !isFile(argument)) return;
   throw new UsageError(
-    `the name of the file ${argument} does not end in the type of a unit: rename it to ${fileNameOf(unitFileName)}`,
+    `the name of the file ${argument} does not end in the type of a unit: rename it to ${unitFileNameOf(unitFileName)}`,
   );
 }
 

@@ -1,15 +1,15 @@
 import { locateOptions } from '@muster/core';
-import { lineOf, verifyUnit } from './verify-unit.ts';
-import type { Finding } from './verify-unit.ts';
+import { findLineOfMessage, verifyUnit } from './verify-unit.ts';
+import type { LintFinding } from './verify-unit.ts';
 
-const error = (line: number | null, message: string): Finding => ({
+const error = (line: number | null, message: string): LintFinding => ({
   line,
   severity: 'error',
   message,
 });
 const service = '[Service]\nExecStart=/bin/true\n';
 
-test.each<[string, string, string, Finding[]]>([
+test.each<[string, string, string, LintFinding[]]>([
   ['a good file', 'web.service', service, []],
   [
     'a name that belongs to the host',
@@ -92,7 +92,7 @@ test.each([
   ['Ports=1 is not as the file has it', 14],
   ['Ports is wrong', 14],
 ])('finds the line of the message "%s": %p', (message, line) => {
-  expect(lineOf(message, located)).toBe(line);
+  expect(findLineOfMessage(message, located)).toBe(line);
 });
 
 test('a file that systemd will not load is an error', () => {

@@ -2,18 +2,18 @@ import {
   checkUnitFile,
   checkUnitName,
   companionWarnings,
+  locateOptions,
   onceMisuses,
   parseRequirements,
-  locateOptions,
   parseUnitFile,
   reservedNameProblem,
-  unknownFleetOptions,
   UnitFileSyntaxError,
+  unknownFleetOptions,
 } from '@muster/core';
 import type { KnownUnit, SystemdFinding, UnitOption } from '@muster/core';
 
 /** An error or a warning about a unit file. */
-export interface Finding {
+export interface LintFinding {
   /** The line, counted from 1; null if the finding is not about one line. */
   readonly line: number | null;
   /** An error means that the cluster or systemd refuses the file, or muster ignores a part of it. */
@@ -52,7 +52,7 @@ export function verifyUnit(
     podmanRefusal,
     networkWarnings = [],
   }: KnownOthers = {},
-): Finding[] {
+): LintFinding[] {
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
   try {
@@ -60,7 +60,7 @@ export function verifyUnit(
     const file = parseUnitFile(text);
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
-    const lineFor = (message: string): number | null => lineOf(message, located);
+    const lineFor = (message: string): number | null => findLineOfMessage(message, located);
     const misuses = onceMisuses(file, name, (unit) => {
       const known = findUnit(unit);
       return known && parseRequirements(known.file, unit).requirements.isOnce;
@@ -98,7 +98,7 @@ export function verifyUnit(
  * it names, or else the first line of a section that it names. If the message has a word after `=`, an option with
  * that word in its value is preferred.
  */
-export function lineOf(message: string, options: readonly Located[]): number | null {
+export function findLineOfMessage(message: string, options: readonly Located[]): number | null {
   // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
   const quoted = options
     .filter(({ name, value }) => message.startsWith(`${name}=${value} `))
@@ -121,14 +121,14 @@ export function lineOf(message: string, options: readonly Located[]): number | n
   return options.find(({ section }) => sections.includes(section))?.line ?? null;
 }
 
-function error(line: number | null, message: string): Finding {
+function error(line: number | null, message: string): LintFinding {
   return { line, severity: 'error', message };
 }
 
-function warning(line: number | null, message: string): Finding {
+function warning(line: number | null, message: string): LintFinding {
   return { line, severity: 'warning', message };
 }
 
-function sortByLine(findings: readonly Finding[]): Finding[] {
+function sortByLine(findings: readonly LintFinding[]): LintFinding[] {
   return [...findings].sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
 }

@@ -1,13 +1,13 @@
 import type { ApiClient } from '@muster/client';
 import type { WaitLine, WaitTarget } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
-import { counted } from '../output/plain-text.ts';
+import { pluralize } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { fetchRunLines, indented } from '../progress/run-lines.ts';
+import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
-export interface WaitPlan {
+interface UnitWaitPlan {
   readonly units: readonly string[];
   readonly until: WaitTarget;
   /** Machine ids; null or absent for all machines that have the units. */
@@ -29,7 +29,7 @@ const messageIntervalMs = 10_000;
 const repeatIntervalMs = 60_000;
 
 /** The client that a verb waits with, and where it shows the progress. */
-export interface ProgressOutput {
+interface UnitWaitContext {
   readonly client: ApiClient;
   readonly terminal: Terminal;
   readonly reporter: UnitReporter;
@@ -40,7 +40,7 @@ export interface ProgressOutput {
  * @throws {OperationError} if some did not; each of them is reported before
  * @throws {InterruptedError}
  */
-export async function waitForUnits(output: ProgressOutput, plan: WaitPlan): Promise<void> {
+export async function waitForUnits(output: UnitWaitContext, plan: UnitWaitPlan): Promise<void> {
   const { client } = output;
   const { units, until, machines = null, afterRevision, limitMs } = plan;
   if (units.length === 0) return;
@@ -56,19 +56,19 @@ export async function waitForUnits(output: ProgressOutput, plan: WaitPlan): Prom
       const { unit, machine, invocationId } = line;
       if (machine === null || invocationId === undefined) continue;
       hasShownRun = true;
-      const lines = await fetchRunLines(client, { unit, machine, invocationId });
-      for (const each of indented(lines)) output.terminal.printError(each);
+      const lines = await fetchInvocationLog(client, { unit, machine, invocationId });
+      for (const each of indentLogLines(lines)) output.terminal.printError(each);
     }
   });
   output.terminal.progress(null);
   if (isInterrupted) throw new InterruptedError('interrupted; what was asked for goes on');
   const left = state.failed + state.pending;
   if (left === 0) return;
-  const what = `${left} of ${counted(units.length, 'unit')}`;
+  const what = `${left} of ${pluralize(units.length, 'unit')}`;
   throw new OperationError(`${what} did not become ${until === 'absent' ? 'destroyed' : until}`);
 }
 
-interface Progress extends ProgressOutput {
+interface Progress extends UnitWaitContext {
   readonly state: {
     done: number;
     failed: number;
@@ -78,7 +78,7 @@ interface Progress extends ProgressOutput {
   };
 }
 
-function showLine(line: WaitLine, plan: WaitPlan, progress: Progress): void {
+function showLine(line: WaitLine, plan: UnitWaitPlan, progress: Progress): void {
   const { terminal, reporter, state } = progress;
   switch (line.type) {
     case 'done':
@@ -105,7 +105,7 @@ function showLine(line: WaitLine, plan: WaitPlan, progress: Progress): void {
 }
 
 /** Adds a note if the unit was not started because it has already run to its end. */
-function withNote<T extends Extract<WaitLine, { type: 'done' }>>(line: T, plan: WaitPlan): T {
+function withNote<T extends Extract<WaitLine, { type: 'done' }>>(line: T, plan: UnitWaitPlan): T {
   if (!line.hasEnded || plan.unchanged?.has(line.unit) !== true) return line;
   const notes = [
     ...(line.note === null ? [] : [line.note]),

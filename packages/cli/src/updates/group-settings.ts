@@ -6,7 +6,7 @@ const maxSlots = 1000;
 const maxSettleMs = 7 * 86_400_000;
 
 /** Reads the words of `updates set [GROUP] KEY=VALUE…`. @throws {UsageError} */
-export function readSettings(words: readonly string[]): {
+export function parseUpdateSettings(words: readonly string[]): {
   readonly group: string;
   readonly patch: GroupPatch;
 } {

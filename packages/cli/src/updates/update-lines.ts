@@ -3,16 +3,16 @@ import type { UpdatesBody } from '@muster/protocol';
 import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
 import { printable } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
 export type MachineUpdate = UpdatesBody['machines'][number];
 type Group = UpdatesBody['groups'][number];
 
 /** The output of `musterctl updates`: a table of groups, and one of machines. */
-export function updateLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
+export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
   const { groups, machines, absent = [] } = body;
-  const nameOf = hostnamesOf(body);
+  const nameOf = hostnameLookup(body);
   const names = [
     ...new Set([
       ...groups.map(({ name }) => name),
@@ -39,7 +39,7 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
     ),
     printable(each.kernel ?? '-'),
-    whyText(each, nameOf),
+    updateReasonText(each, nameOf),
   ]);
   const absentRows = absent.map(({ machine, group }) => [
     nameOf(machine),
@@ -62,14 +62,17 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
 }
 
 /** The lines of `musterctl status` for machines that are being rebooted. */
-export function rebootLines(body: UpdatesBody): string[] {
-  const nameOf = hostnamesOf(body);
+export function rebootStatusLines(body: UpdatesBody): string[] {
+  const nameOf = hostnameLookup(body);
   return body.machines
     .filter(({ task, state }) => task === 'reboot' && state !== 'waiting')
-    .map((each) => `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${whyText(each, nameOf)}`);
+    .map(
+      (each) =>
+        `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${updateReasonText(each, nameOf)}`,
+    );
 }
 
-export function settingsLines(name: string, group: Group | null): string[] {
+export function updateSettingsLines(name: string, group: Group | null): string[] {
   if (group === null)
     return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
   const { slots, zone, window, settleMs, paused, windowState } = group;
@@ -85,14 +88,14 @@ export function settingsLines(name: string, group: Group | null): string[] {
   ];
 }
 
-export function hostnamesOf({ machines, absent = [] }: UpdatesBody): (id: string) => string {
+export function hostnameLookup({ machines, absent = [] }: UpdatesBody): (id: string) => string {
   const names = new Map(
     [...machines, ...absent].map(({ machine, hostname }) => [machine, hostname]),
   );
   return (id) => printable(names.get(id) ?? machineLabel(id, null, false));
 }
 
-export function whyText(
+export function updateReasonText(
   { why, problem, ailment, moved, of }: MachineUpdate,
   nameOf: (id: string) => string,
 ): string {
@@ -107,7 +110,7 @@ function groupState(
   machines: readonly MachineUpdate[],
   absent: number,
   nameOf: (id: string) => string,
-): Cell {
+): TableCell {
   const current = machines.filter(({ state }) => state === 'updated').length;
   const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
   const unwell = machines.find(({ problem }) => problem !== null);
@@ -119,7 +122,7 @@ function groupState(
     : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
 }
 
-function stateCell({ state, problem, task }: MachineUpdate): Cell {
+function stateCell({ state, problem, task }: MachineUpdate): TableCell {
   // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };

@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
 import type { RebootBegunBody, UpdatesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { followToEnd, messageIntervalMs } from '../progress/follow.ts';
-import type { WaitContext } from '../progress/follow.ts';
-import { hostnamesOf, whyText } from './update-lines.ts';
+import { messageIntervalMs, pollOperationOrThrow } from '../progress/poll-operation.ts';
+import type { WaitContext } from '../progress/poll-operation.ts';
+import { hostnameLookup, updateReasonText } from './update-lines.ts';
 import type { MachineUpdate } from './update-lines.ts';
 
 interface Waiting extends Omit<WaitContext, 'revision'> {
@@ -13,7 +13,7 @@ interface Waiting extends Omit<WaitContext, 'revision'> {
 }
 
 /** Tolerate a long outage, because the contacted musterd or the only etcd may be rebooting. */
-const patienceMs = 15 * 60_000;
+const outageTimeoutMs = 15 * 60_000;
 
 /**
  * Waits until machines have been rebooted and checked, and prints their steps.
@@ -27,10 +27,10 @@ export async function waitForReboots(
   const { begun, timeout } = waiting;
   const revision = Math.max(...begun.map((each) => each.revision));
   const progress = new Progress(waiting);
-  await followToEnd({
+  await pollOperationOrThrow({
     ...waiting,
     revision,
-    patienceMs,
+    outageTimeoutMs,
     ask: () => client.updates(revision),
     // Use a fixed pause, because slow responses here come from a rebooting etcd, not from load.
     pauseMs: () => 500,
@@ -59,7 +59,7 @@ class Progress {
 
   /** Prints each machine's progress. @throws {OperationError} if a reboot fails or is canceled */
   show(body: UpdatesBody): void {
-    const nameOf = hostnamesOf(body);
+    const nameOf = hostnameLookup(body);
     for (const { machine, bootId } of this.#waiting.begun) {
       if (this.done.has(machine)) continue;
       const now = body.machines.find((each) => each.machine === machine);
@@ -69,10 +69,11 @@ class Progress {
       }
       if (now.problem !== null) {
         throw new OperationError(
-          `${name}: ${whyText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
+          `${name}: ${updateReasonText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
         );
       }
-      if (now.task === 'reboot') this.#print(now, `${name}: ${now.state}, ${whyText(now, nameOf)}`);
+      if (now.task === 'reboot')
+        this.#print(now, `${name}: ${now.state}, ${updateReasonText(now, nameOf)}`);
       else {
         this.done.set(machine, now);
         this.#print({ machine, state: 'updated' }, `${name} has rebooted.`);

@@ -1,5 +1,5 @@
 import type { UnitRequest } from '@muster/protocol';
-import { refusal } from './guards.ts';
+import { httpError } from './guards.ts';
 
 /*
  * The allowlist of API calls that the web page may make. A new route is denied until it is listed
@@ -28,15 +28,15 @@ const reads: readonly AllowedRead[] = [
   { path: new RegExp(`^/v1/units/${unit}/journal$`), isStream: true, isSensitive: true },
 ];
 
-export function allowedRead(path: string): AllowedRead | null {
+export function findAllowedRead(path: string): AllowedRead | null {
   return reads.find((read) => read.path.test(path)) ?? null;
 }
 
 /** Validates a write from the page. @throws {ApiError} unless it only starts, stops or restarts */
-export function allowedWrite(body: unknown): UnitRequest {
-  const { units, ...otherParts } = fieldsOf(body);
+export function parseAllowedWrite(body: unknown): UnitRequest {
+  const { units, ...otherParts } = toRecord(body);
   const only: unknown = Array.isArray(units) && units.length === 1 ? units[0] : null;
-  const { name, desiredState, restart = false, startFailed = false, ...others } = fieldsOf(only);
+  const { name, desiredState, restart = false, startFailed = false, ...others } = toRecord(only);
   if (
     Object.keys({ ...otherParts, ...others }).length > 0 ||
     typeof name !== 'string' ||
@@ -44,7 +44,7 @@ export function allowedWrite(body: unknown): UnitRequest {
     typeof startFailed !== 'boolean' ||
     (desiredState !== undefined && desiredState !== 'loaded' && desiredState !== 'launched')
   ) {
-    throw refusal(403, 'the page can only start, stop or restart one unit; use musterctl');
+    throw httpError(403, 'the page can only start, stop or restart one unit; use musterctl');
   }
   return {
     name,
@@ -54,6 +54,6 @@ export function allowedWrite(body: unknown): UnitRequest {
   };
 }
 
-export function fieldsOf(value: unknown): Record<string, unknown> {
+export function toRecord(value: unknown): Record<string, unknown> {
   return typeof value === 'object' ? { ...value } : {};
 }

@@ -1,8 +1,8 @@
-import { Links } from './links.ts';
+import { LoginLinks } from './links.ts';
 
 test('a link works once and for five minutes; its token stays', () => {
   let now = 0;
-  const links = new Links(() => now);
+  const links = new LoginLinks(() => now);
   const [early, late] = [links.create(), links.create()];
   now = 299_999;
   const token = links.exchange(early) ?? '';

@@ -6,7 +6,7 @@ const linkLifeMs = 5 * 60_000;
  * Tracks one-time login links, and the session tokens that browsers got for them. Only hashes are
  * compared, which prevents timing attacks.
  */
-export class Links {
+export class LoginLinks {
   readonly #now: () => number;
   /** The expiry time of each unused link, keyed by its hash. */
   readonly #links = new Map<string, number>();

@@ -8,15 +8,15 @@ type Connection = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localPort'>;
 const established = '01';
 
 /** Returns the ids of this user, of root, and of the user who called sudo. */
-export function trustedUsers({ SUDO_UID: sudo = '' }: Context['environment']): ReadonlySet<number> {
+export function trustedUids({ SUDO_UID: sudo = '' }: Context['environment']): ReadonlySet<number> {
   return new Set([0, process.getuid?.() ?? 0, ...(/^\d+$/.test(sudo) ? [Number(sudo)] : [])]);
 }
 
 /** Returns the uid of the client of a loopback connection, or null if it is not found. */
-export async function peerUser(connection: Connection): Promise<number | null> {
+export async function readPeerUid(connection: Connection): Promise<number | null> {
   // Read each table twice, because Linux can skip a row while other sockets close.
   for (const name of ['tcp', 'tcp6', 'tcp', 'tcp6']) {
-    const user = findPeerUser(
+    const user = findPeerUid(
       await readFile(`/proc/net/${name}`, 'utf8').catch(() => ''),
       connection,
     );
@@ -26,7 +26,7 @@ export async function peerUser(connection: Connection): Promise<number | null> {
 }
 
 /** @param table - the text of /proc/net/tcp or tcp6, see proc_net(5) */
-export function findPeerUser(
+export function findPeerUid(
   table: string,
   { remoteAddress = '', remotePort = 0, localPort = 0 }: Connection,
 ): number | null {

@@ -3,12 +3,12 @@ import type { ApiClient } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import type { Context } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { answerRequest } from './answer-request.ts';
-import { personalGuard, teamGuard } from './guards.ts';
-import { Links } from './links.ts';
+import { loopbackGuard, reverseProxyGuard } from './guards.ts';
+import { handleWebRequest } from './handle-request.ts';
+import { LoginLinks } from './links.ts';
 import { listenOnPort, listenOnSocket } from './listen.ts';
 import { pageFiles } from './page-files.ts';
-import { trustedUsers } from './peer-user.ts';
+import { trustedUids } from './peer-user.ts';
 
 export interface WebOptions {
   readonly readOnly?: boolean;
@@ -18,7 +18,7 @@ export interface WebOptions {
 }
 
 /** Serves the web page until Ctrl-C. It starts listening only after the API has responded once. */
-export async function runWeb(
+export async function runWebServer(
   { terminal, environment }: Context,
   client: ApiClient,
   { readOnly = false, port = 0, listen }: WebOptions,
@@ -28,15 +28,15 @@ export async function runWeb(
   const { role = 'admin', project } = await client.version();
   const canInspect = role === 'admin' || project !== undefined;
   const isForTeam = listen !== undefined;
-  const links = new Links(Date.now);
+  const links = new LoginLinks(Date.now);
   const site = {
     client,
     files,
     rights: { canInspect, canWrite: canInspect && !readOnly && !isForTeam, project },
     links: isForTeam ? null : links,
-    guard: isForTeam ? teamGuard : personalGuard(trustedUsers(environment)),
+    guard: isForTeam ? reverseProxyGuard : loopbackGuard(trustedUids(environment)),
   };
-  const server = createServer((req, res) => void answerRequest(site, req, res));
+  const server = createServer((req, res) => void handleWebRequest(site, req, res));
   await untilInterrupted(async (signal) => {
     if (isForTeam) {
       await listenOnSocket(server, listen);

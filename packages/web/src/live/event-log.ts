@@ -1,13 +1,13 @@
 import type { EventBody } from '@muster/protocol';
-import { entryOf, fillTimes } from '../model/events.ts';
-import type { Entry } from '../model/events.ts';
-import { hasStatus, messageOf } from './calls.ts';
+import { fillMissingEventTimes, toEventEntry } from '../model/events.ts';
+import type { EventEntry } from '../model/events.ts';
 import { readEvents } from './read-events.ts';
+import { hasHttpStatus, messageOf } from './requests.ts';
 import { sleep } from './waiting.ts';
 
 /** How many revisions of the history are read at a time. */
 const pageRevisions = 1500;
-export const maxEntries = 50_000;
+export const maxEventLogEntries = 50_000;
 const retryMs = 5000;
 /** Events that arrive this soon after connecting may be old, so they get no arrival time. */
 const catchUpMs = 2000;
@@ -15,7 +15,7 @@ const catchUpMs = 2000;
 /** The events that this tab has loaded, without gaps from some revision up to now. */
 export class EventLog {
   /** The events, oldest first. The array is replaced on each change, never mutated. */
-  entries: readonly Entry[] = [];
+  entries: readonly EventEntry[] = [];
   isFollowing = false;
   isReading = false;
   /** The error from loading earlier events, if any. */
@@ -54,13 +54,13 @@ export class EventLog {
           this.#position = position ?? this.#position;
           const arrival = Date.now() > liveFrom ? Date.now() : null;
           const added = events.map((event) =>
-            entryOf(event, event.revision > this.#openedAt ? arrival : null),
+            toEventEntry(event, event.revision > this.#openedAt ? arrival : null),
           );
           if (added.length > 0) this.#keep(this.entries.concat(added));
           this.#onChange(events);
         }
       } catch (error) {
-        if (hasStatus(error, 410) && this.#position !== '0') {
+        if (hasHttpStatus(error, 410) && this.#position !== '0') {
           // etcd has compacted past our position. Reload from its oldest event, to avoid a gap.
           this.entries = [];
           this.#floor = 0;
@@ -76,7 +76,7 @@ export class EventLog {
 
   /** Loads one more page of history, or as many as it takes to reach the time `until`. */
   async readEarlier(until = Infinity): Promise<void> {
-    const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEntries;
+    const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEventLogEntries;
     if (this.isReading || !canGoOn()) return;
     this.isReading = true;
     this.problem = null;
@@ -94,14 +94,15 @@ export class EventLog {
 
   async #readPage(after: number): Promise<void> {
     const floor = this.#floor;
-    const page: Entry[] = [];
+    const page: EventEntry[] = [];
     try {
       for await (const { events } of readEvents(`after=${after}&follow=false`)) {
-        for (const event of events) if (event.revision <= floor) page.push(entryOf(event, null));
+        for (const event of events)
+          if (event.revision <= floor) page.push(toEventEntry(event, null));
         if ((events.at(-1)?.revision ?? 0) > floor) break;
       }
     } catch (error) {
-      if (hasStatus(error, 410) && after > 0) return this.#readPage(0);
+      if (hasHttpStatus(error, 410) && after > 0) return this.#readPage(0);
       throw error;
     }
     if (this.#floor !== floor) return;
@@ -109,9 +110,9 @@ export class EventLog {
     this.#keep(page.concat(this.entries));
   }
 
-  #keep(entries: readonly Entry[]): void {
-    this.#floor = entries.at(-maxEntries - 1)?.revision ?? this.#floor;
-    this.entries = entries.slice(-maxEntries);
-    fillTimes(this.entries);
+  #keep(entries: readonly EventEntry[]): void {
+    this.#floor = entries.at(-maxEventLogEntries - 1)?.revision ?? this.#floor;
+    this.entries = entries.slice(-maxEventLogEntries);
+    fillMissingEventTimes(this.entries);
   }
 }

@@ -1,7 +1,7 @@
 import { parseJournalLine } from '../model/journal-line.ts';
 import type { JournalLine } from '../model/journal-line.ts';
 import { maxTextLength } from '../model/text.ts';
-import { readLines, unitPath } from './calls.ts';
+import { streamResponseLines, unitApiPath } from './requests.ts';
 
 export interface JournalSource {
   readonly unit: string;
@@ -14,8 +14,8 @@ export async function* readJournal(
   query: string,
   signal: AbortSignal,
 ): AsyncGenerator<JournalLine[]> {
-  const path = `${unitPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
-  for await (const lines of readLines(path, signal, 2 * maxTextLength))
+  const path = `${unitApiPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
+  for await (const lines of streamResponseLines(path, signal, 2 * maxTextLength))
     yield lines.map(parseJournalLine);
 }
 
@@ -25,7 +25,10 @@ let queue: Promise<unknown> = Promise.resolve();
  * Returns the last journal line that the unit itself wrote, or null. These requests are serialized,
  * so that the browser has connections left for the lists.
  */
-export function lastOwnLine(source: JournalSource, unwanted: AbortSignal): Promise<string | null> {
+export function fetchLastLogLine(
+  source: JournalSource,
+  unwanted: AbortSignal,
+): Promise<string | null> {
   const mine = queue.then(async () => {
     let last: string | null = null;
     if (unwanted.aborted) return last;

@@ -1,11 +1,11 @@
 import type { EventBody } from '@muster/protocol';
 import { buildCluster } from '../model/cluster.ts';
 import type { Cluster } from '../model/cluster.ts';
-import { AnswerReader } from './answer-reader.ts';
-import { hasStatus, messageOf, openSession } from './calls.ts';
-import type { Rights } from './calls.ts';
+import { ClusterFetcher } from './cluster-fetcher.ts';
 import { EventLog } from './event-log.ts';
-import { MachineMemory } from './machine-memory.ts';
+import { MachineCache } from './machine-cache.ts';
+import { hasHttpStatus, messageOf, openSession } from './requests.ts';
+import type { UserRights } from './requests.ts';
 import { sleep, whileVisible } from './waiting.ts';
 
 /** These events change only the list of states. */
@@ -20,7 +20,7 @@ const drawEventsMs = 250;
 
 /** Keeps the page's data current. Events only wake the loop, which then fetches the changes. */
 export class LiveCluster {
-  rights: Rights | null = null;
+  rights: UserRights | null = null;
   /** The last complete snapshot of the cluster. A failed refresh leaves it unchanged. */
   cluster: Cluster | null = null;
   log: EventLog | null = null;
@@ -32,8 +32,8 @@ export class LiveCluster {
   answeredAt = 0;
   isOld = false;
   readonly #draw: () => void;
-  #reader = new AnswerReader();
-  readonly #memory = new MachineMemory();
+  #reader = new ClusterFetcher();
+  readonly #memory = new MachineCache();
   #wake = new AbortController();
   /** The revision of the newest event that no refresh has started to fetch yet. */
   #wanted = 0;
@@ -63,9 +63,9 @@ export class LiveCluster {
       } catch (error) {
         this.problem = messageOf(error);
         // Drop the cached lists, because the store may have been restored during the outage.
-        this.#reader = new AnswerReader();
+        this.#reader = new ClusterFetcher();
         this.isOld ||= Date.now() - this.answeredAt > oldAfterMs;
-        this.isLockedOut = hasStatus(error, 401);
+        this.isLockedOut = hasHttpStatus(error, 401);
       }
       this.#draw();
       // Pause as long as the refresh took, so that a slow musterd has time for other work.
@@ -90,7 +90,7 @@ export class LiveCluster {
     const { id, revision } = answers.summary;
     // Parsing, joining and drawing are separate tasks, so that the page stays responsive.
     await sleep(0);
-    this.#memory.takeAnswers(answers);
+    this.#memory.takeResponses(answers);
     this.cluster = buildCluster(answers, this.#memory.known);
     await sleep(0);
     // Reopen the event log at the start, and whenever the store was restored or replaced.

@@ -1,5 +1,5 @@
 import type { ErrorBody, EventBody } from '@muster/protocol';
-import { CallError, readLines } from './calls.ts';
+import { RequestError, streamResponseLines } from './requests.ts';
 
 /** The stream is aborted after this long without data. musterd sends a keep-alive every 15 s. */
 const silenceMs = 40_000;
@@ -18,7 +18,7 @@ export async function* readEvents(
   let silence = setTimeout(end, silenceMs);
   let fields: { id?: string; event?: string; data?: string } = {};
   try {
-    for await (const lines of readLines(`v1/events?${query}`, over.signal)) {
+    for await (const lines of streamResponseLines(`v1/events?${query}`, over.signal)) {
       clearTimeout(silence);
       silence = setTimeout(end, silenceMs);
       const events: EventBody[] = [];
@@ -43,6 +43,6 @@ export async function* readEvents(
   }
 }
 
-function streamError(body: ErrorBody['error']): CallError {
-  return new CallError(body.code === 'compacted' ? 410 : 503, body);
+function streamError(body: ErrorBody['error']): RequestError {
+  return new RequestError(body.code === 'compacted' ? 410 : 503, body);
 }

@@ -3,7 +3,7 @@ type Key = 'token' | 'scheme';
 /** Takes the place of localStorage in a browser that forbids it. */
 const forThisTab = new Map<Key, string>();
 
-export function remember(key: Key, value: string): void {
+export function saveToStorage(key: Key, value: string): void {
   try {
     localStorage.setItem(`muster-${key}`, value);
   } catch {
@@ -11,7 +11,7 @@ export function remember(key: Key, value: string): void {
   }
 }
 
-export function recall(key: Key): string | null {
+export function loadFromStorage(key: Key): string | null {
   try {
     return forThisTab.get(key) ?? localStorage.getItem(`muster-${key}`);
   } catch {

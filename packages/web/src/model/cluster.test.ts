@@ -2,8 +2,8 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { buildCluster } from './cluster.ts';
-import type { Answers, Cluster } from './cluster.ts';
-import { workUnderWay } from './under-way.ts';
+import type { Cluster, ClusterResponses } from './cluster.ts';
+import { operationsInProgress } from './under-way.ts';
 
 const origin = { by: 'root@ams-01' };
 const file = '[Service]\nExecStart=/bin/true\n';
@@ -18,7 +18,7 @@ beforeEach(async () => {
 });
 afterEach(() => made.api.close());
 
-async function read(more: Partial<Answers> = {}): Promise<Cluster> {
+async function read(more: Partial<ClusterResponses> = {}): Promise<Cluster> {
   const lists = {
     ...(await client.statesAfter(0)),
     units: await client.units(),
@@ -89,15 +89,15 @@ test('a rebalance and a rollout are under way until they fail or are stuck', asy
     summary: { ...summary, rebalance },
     projects: [{ ...project, state: 'rolling' }],
   });
-  expect(workUnderWay(going).map(({ title }) => title)).toEqual([
+  expect(operationsInProgress(going).map(({ title }) => title)).toEqual([
     'Rebalance',
     'Rollout of shop, revision 3',
   ]);
-  const stuck: Partial<Answers> = {
+  const stuck: Partial<ClusterResponses> = {
     summary: { ...summary, rebalance: { ...rebalance, end: { type: 'failed', reason: 'web@1' } } },
     projects: [{ ...project, state: 'stuck' }],
   };
-  expect(workUnderWay(await read(stuck))).toEqual([]);
+  expect(operationsInProgress(await read(stuck))).toEqual([]);
 });
 
 test('an unhealthy copy looks like a failed one, and one that waits for its check says so', async () => {

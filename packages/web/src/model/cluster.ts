@@ -9,15 +9,15 @@ import type {
   UnitStateBody,
   UpdatesBody,
 } from '@muster/protocol';
-import { judge, worse } from './status.ts';
+import { evaluateCopyStatus, worseStatus } from './status.ts';
 import type { Status } from './status.ts';
-import { naturally } from './text.ts';
+import { naturalOrder } from './text.ts';
 
 /** The last known details of a machine, from the machine list or its `machine-left` event. */
-export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
+export type LastKnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
 
 /** The API responses from which the page is built. */
-export interface Answers
+export interface ClusterResponses
   extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
   /** Null if musterd is too old to report causes. */
@@ -53,13 +53,13 @@ export interface Machine {
   readonly presence: 'present' | 'rebooting' | 'absent' | 'gone';
   /** Null unless the machine is present. */
   readonly body: MachineBody | null;
-  readonly known: KnownMachine | null;
+  readonly known: LastKnownMachine | null;
   readonly update: UpdatesBody['machines'][number] | null;
   readonly copies: Copy[];
 }
 
 export interface Cluster {
-  readonly answers: Answers;
+  readonly answers: ClusterResponses;
   /** The machines by id, sorted by name. */
   readonly machines: ReadonlyMap<string, Machine>;
   /** The machines by the first 8 digits of their ids, which is how event texts refer to them. */
@@ -69,7 +69,10 @@ export interface Cluster {
 }
 
 /** Joins the API lists into one model. Their revisions may differ, so references can dangle. */
-export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownMachine>): Cluster {
+export function buildCluster(
+  answers: ClusterResponses,
+  known: ReadonlyMap<string, LastKnownMachine>,
+): Cluster {
   const machines = buildMachines(answers, known);
   const units = new Map<string, Unit>();
   for (const body of answers.units) units.set(body.name, { body, copies: [], status: 'idle' });
@@ -80,11 +83,11 @@ export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownM
     const unit = units.get(copy.unit);
     if (unit === undefined) return;
     unit.copies.push(copy);
-    unit.status = worse(unit.status, copy.status);
+    unit.status = worseStatus(unit.status, copy.status);
   };
   for (const state of answers.states) {
     const { unit, machine } = state;
-    add({ unit, machine, state, ...judge(state, units.get(unit)?.body) });
+    add({ unit, machine, state, ...evaluateCopyStatus(state, units.get(unit)?.body) });
   }
   for (const { unit, machine, code, reason } of answers.pending) {
     const isExpected =
@@ -105,8 +108,8 @@ export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownM
 }
 
 function buildMachines(
-  answers: Answers,
-  earlier: ReadonlyMap<string, KnownMachine>,
+  answers: ClusterResponses,
+  earlier: ReadonlyMap<string, LastKnownMachine>,
 ): Map<string, Machine> {
   const present = new Map(answers.machines.map((body) => [body.id, body]));
   const absent = new Map(answers.summary.absent.map((body) => [body.id, body]));
@@ -123,7 +126,7 @@ function buildMachines(
       return { ...common, presence: 'rebooting' };
     return { ...common, presence: absent.has(id) || update?.task === 'reboot' ? 'absent' : 'gone' };
   });
-  machines.sort((a, b) => naturally(a.name, b.name) || naturally(a.id, b.id));
+  machines.sort((a, b) => naturalOrder(a.name, b.name) || naturalOrder(a.id, b.id));
   return new Map(machines.map((machine) => [machine.id, machine]));
 }
 
@@ -132,7 +135,7 @@ export function machineName({ machines }: Cluster, id: string | null): string {
 }
 
 /** Returns a one-word label such as `cordoned` or `absent`, or null for a normal machine. */
-export function noteOf({ presence, body }: Machine): string | null {
+export function machineBadge({ presence, body }: Machine): string | null {
   if (body === null) return presence;
   if (body.task && body.task.state !== 'waiting') return body.task.state;
   if (body.awaySince !== null) return 'away';

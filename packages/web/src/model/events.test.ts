@@ -1,7 +1,7 @@
 import { createApiClient } from '@muster/client';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
-import { entryOf, foldEvents } from './events.ts';
-import type { Entry } from './events.ts';
+import { groupEventsIntoLines, toEventEntry } from './events.ts';
+import type { EventEntry } from './events.ts';
 
 test('instances that do the same share a line, and only a lost machine is wrong', async () => {
   const made = await MadeUpCluster.open(3, 0);
@@ -12,11 +12,11 @@ test('instances that do the same share a line, and only a lost machine is wrong'
   made.setMachine(1, { awaySince: Date.now(), isShuttingDown: true });
   await made.cutPower(1);
   await made.cutPower(2);
-  const entries: Entry[] = [];
+  const entries: EventEntry[] = [];
   for await (const line of client.events({ follow: false }))
-    if (line.type === 'event') entries.push(entryOf(line.event, Date.now()));
+    if (line.type === 'event') entries.push(toEventEntry(line.event, Date.now()));
   await made.api.close();
-  expect(foldEvents(entries, 20).map(({ text }) => text)).toEqual(
+  expect(groupEventsIntoLines(entries, 20).map(({ text }) => text)).toEqual(
     expect.arrayContaining([
       '2 instances of web@.service: submitted, to be launched, by deploy@ci',
       '2 instances of web@.service: placed',

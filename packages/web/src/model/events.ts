@@ -1,9 +1,9 @@
 import { conditionOf, needsAttention } from '@muster/core/browser';
 import type { EventBody } from '@muster/protocol';
-import { groupOf, number } from './text.ts';
+import { formatNumber, templateOrUnitName } from './text.ts';
 
 /** The fields of an event that the page keeps. */
-export interface Entry extends Pick<
+export interface EventEntry extends Pick<
   EventBody,
   'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
 > {
@@ -16,7 +16,7 @@ export interface Entry extends Pick<
 }
 
 export const minuteMs = 60_000;
-export const minuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
+export const epochMinuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
 
 const wrongTypes = [
   'unit-unhealthy',
@@ -29,7 +29,7 @@ const wrongTypes = [
 const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 
 /** Converts an API event. `arrival` is when it was received, or null if it is from history. */
-export function entryOf(event: EventBody, arrival: number | null): Entry {
+export function toEventEntry(event: EventBody, arrival: number | null): EventEntry {
   const { id, revision, time, unit, machine } = event;
   return {
     id,
@@ -50,7 +50,7 @@ function textOf({ type, machine, reason, text }: EventBody): string {
   return type === 'machine-left' ? `machine ${machine} is gone: ${reason}` : text;
 }
 
-function kindOf(event: EventBody): Entry['kind'] {
+function kindOf(event: EventBody): EventEntry['kind'] {
   const { type, by } = event;
   if (event.type === 'unit-state') {
     const { to } = event.details;
@@ -98,23 +98,23 @@ function changeOf({ changed, to }: UnitChange): string {
 }
 
 /** Gives each event without a time the time of the next event, usually its consequence. */
-export function fillTimes(entries: readonly Entry[]): void {
+export function fillMissingEventTimes(entries: readonly EventEntry[]): void {
   let next: number | null = null;
   for (const entry of entries.toReversed()) next = entry.at ??= next;
 }
 
-export interface Line {
+export interface EventLine {
   /** The newest event of the line. */
-  readonly entry: Entry;
+  readonly entry: EventEntry;
   readonly text: string;
 }
 
 /** Groups events into lines, newest first. Similar events of instances in one minute are merged. */
-export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
-  const folds: { entry: Entry; units: Set<string | null>; copies: Set<string> }[] = [];
+export function groupEventsIntoLines(entries: readonly EventEntry[], limit: number): EventLine[] {
+  const folds: { entry: EventEntry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();
   for (const entry of entries.toReversed()) {
-    const key = `${groupOf(entry.unit ?? '')} ${entry.what}`;
+    const key = `${templateOrUnitName(entry.unit ?? '')} ${entry.what}`;
     const copy = `${entry.unit} ${entry.machine}`;
     let fold = open.get(key);
     if (fold === undefined || fold.copies.has(copy) || !isNear(fold.entry, entry)) {
@@ -134,14 +134,14 @@ export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
   }));
 }
 
-function isNear(a: Entry, b: Entry): boolean {
+function isNear(a: EventEntry, b: EventEntry): boolean {
   return Math.abs((a.at ?? 0) - (b.at ?? 0)) < minuteMs;
 }
 
-function foldedText({ unit, text, what }: Entry, units: number, copies: number): string {
+function foldedText({ unit, text, what }: EventEntry, units: number, copies: number): string {
   if (copies === 1) return text;
-  if (unit === null) return `${number(copies)} machines ${what}`;
+  if (unit === null) return `${formatNumber(copies)} machines ${what}`;
   return units === 1
-    ? `${unit} on ${number(copies)} machines: ${what}`
-    : `${number(units)} instances of ${groupOf(unit)}: ${what}`;
+    ? `${unit} on ${formatNumber(copies)} machines: ${what}`
+    : `${formatNumber(units)} instances of ${templateOrUnitName(unit)}: ${what}`;
 }

@@ -1,20 +1,20 @@
 import { groupBy } from '@muster/core/browser';
 import type { Cluster, Machine } from './cluster.ts';
-import { naturally } from './text.ts';
+import { naturalOrder } from './text.ts';
 
-export interface Area {
+interface MachineGroup {
   /** A heading such as `region ams`. It is empty if the machines are not grouped. */
   readonly label: string;
   readonly machines: readonly Machine[];
 }
 
 /** Groups machines by `zone`, `region` or `rack`, whichever first has several values. */
-export function areasOf(machines: readonly Machine[]): Area[] {
+export function groupMachinesByLocation(machines: readonly Machine[]): MachineGroup[] {
   for (const key of ['zone', 'region', 'rack']) {
     const groups = groupBy(machines, ({ known }) => known?.metadata[key] ?? '');
     if (groups.size - Number(groups.has('')) < 2) continue;
     return [...groups]
-      .sort(([a], [b]) => Number(a === '') - Number(b === '') || naturally(a, b))
+      .sort(([a], [b]) => Number(a === '') - Number(b === '') || naturalOrder(a, b))
       .map(([value, members]) => ({ label: `${key} ${value || 'unknown'}`, machines: members }));
   }
   return [{ label: '', machines }];
@@ -24,7 +24,7 @@ export function areasOf(machines: readonly Machine[]): Area[] {
 const maxNamedUnits = 600;
 
 /** Chooses the overview's level of detail. Absent machines count too, so that it does not flip. */
-export function densityOf({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
+export function chooseDetailLevel({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
   if (machines.size > 200) return 'cells';
   return machines.size > 12 || units.size > maxNamedUnits ? 'squares' : 'names';
 }
@@ -35,8 +35,8 @@ const labelHeight = 26;
 const smallestCell = 14;
 
 /** Finds the largest cell size in pixels at which all areas fit, and the areas per row. */
-export function fitCells(
-  areas: readonly Area[],
+export function fitMachineCells(
+  areas: readonly MachineGroup[],
   width: number,
   height: number,
 ): { cell: number; across: number } {

@@ -9,7 +9,7 @@ import {
 import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */
-export const statuses = [
+export const statusesWorstFirst = [
   'failed',
   'ended',
   'flapping',
@@ -18,20 +18,23 @@ export const statuses = [
   'up',
   'idle',
 ] as const;
-export type Status = (typeof statuses)[number];
+export type Status = (typeof statusesWorstFirst)[number];
 
-export const labelOf = (status: Status): string => (status === 'idle' ? 'not running' : status);
+export const statusLabel = (status: Status): string => (status === 'idle' ? 'not running' : status);
 
-export const isWrong = (status: Status): boolean =>
-  statuses.indexOf(status) <= statuses.indexOf('pending');
+export const isProblem = (status: Status): boolean =>
+  statusesWorstFirst.indexOf(status) <= statusesWorstFirst.indexOf('pending');
 
-export function worse(a: Status, b: Status): Status {
-  return statuses.indexOf(a) < statuses.indexOf(b) ? a : b;
+export function worseStatus(a: Status, b: Status): Status {
+  return statusesWorstFirst.indexOf(a) < statusesWorstFirst.indexOf(b) ? a : b;
 }
 
 /** Sorts problems first. Other rows keep their order, so that a restart moves no row. */
-export function wrongFirst(a: { readonly status: Status }, b: { readonly status: Status }): number {
-  return Number(isWrong(b.status)) - Number(isWrong(a.status));
+export function problemsFirst(
+  a: { readonly status: Status },
+  b: { readonly status: Status },
+): number {
+  return Number(isProblem(b.status)) - Number(isProblem(a.status));
 }
 
 const statusByCondition: Readonly<Record<Condition, Status>> = {
@@ -50,7 +53,7 @@ const statusByCondition: Readonly<Record<Condition, Status>> = {
 };
 
 /** Returns the status of a copy that systemd has reported on, and why it is not up. */
-export function judge(
+export function evaluateCopyStatus(
   state: UnitStateBody,
   unit: UnitBody | undefined,
 ): { readonly status: Status; readonly reason: string | null } {
@@ -69,7 +72,7 @@ export function judge(
 
 export type Route = RoutesBody['routes'][number];
 
-export const proxyMarks = {
+export const statusByProxyState = {
   up: 'up',
   down: 'failed',
   away: 'pending',

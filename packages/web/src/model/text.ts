@@ -7,17 +7,17 @@ const escapeCodes = /\u001b\[[0-?]*[ -/]*[@-~]/g;
 const invisible = /(?![\t\n])[\p{Cc}\p{Bidi_Control}]/gu;
 
 /** Shortens a text, and replaces characters that would hide or reorder others. */
-export function plain(text: string, limit = maxTextLength): string {
+export function sanitizeText(text: string, limit = maxTextLength): string {
   const cut = text.length > limit ? `${text.slice(0, limit)}…` : text;
   return cut.replace(escapeCodes, '').replace(invisible, '\ufffd');
 }
 
-export function shortName(unit: string): string {
+export function shortUnitName(unit: string): string {
   return unit.replace(/\.service$/, '');
 }
 
 /** Returns the template of an instance. Any other unit is a group of its own. */
-export function groupOf(unit: string): string {
+export function templateOrUnitName(unit: string): string {
   const at = unit.indexOf('@');
   return at === -1 ? unit : unit.slice(0, at + 1) + unit.slice(unit.lastIndexOf('.'));
 }
@@ -34,30 +34,30 @@ const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 const collator = new Intl.Collator('en', { numeric: true });
 
 /** Sorts `web@2` before `web@10`. */
-export const naturally = (a: string, b: string): number => collator.compare(a, b);
+export const naturalOrder = (a: string, b: string): number => collator.compare(a, b);
 
-export const number = (value: number): string => numbers.format(value);
+export const formatNumber = (value: number): string => numbers.format(value);
 
-export function count(value: number, one: string, many = `${one}s`): string {
-  return `${number(value)} ${value === 1 ? one : many}`;
+export function pluralize(value: number, one: string, many = `${one}s`): string {
+  return `${formatNumber(value)} ${value === 1 ? one : many}`;
 }
 
 /** Joins the non-empty parts with `·`. Lines do not break before a dot or after a count. */
-export function dotted(...parts: readonly (string | false | null | undefined)[]): string {
+export function joinWithDots(...parts: readonly (string | false | null | undefined)[]): string {
   return parts
     .filter(Boolean)
     .join('\u00a0· ')
     .replace(/(· [\d,]+) /g, '$1\u00a0');
 }
 
-export function bytes(value: number): string {
+export function formatBytes(value: number): string {
   const mebibytes = Math.round(value / 2 ** 20);
   return mebibytes < 1024
     ? `${mebibytes} MiB`
-    : `${number(Math.round(mebibytes / 102.4) / 10)} GiB`;
+    : `${formatNumber(Math.round(mebibytes / 102.4) / 10)} GiB`;
 }
 
-export function duration(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 60) return `${seconds} s`;
   if (seconds < 7200) return `${Math.floor(seconds / 60)} min`;
@@ -67,15 +67,15 @@ export function duration(ms: number): string {
 }
 
 /** Returns `HH:MM:SS` in the local time zone. */
-export function clock(time: number): string {
+export function formatTimeOfDay(time: number): string {
   return new Date(time).toTimeString().slice(0, 8);
 }
 
-export function wordsOf(query: string): string[] {
+export function splitSearchWords(query: string): string[] {
   return query.toLowerCase().split(/\s+/).filter(Boolean);
 }
 
-export function hasWords(text: string, words: readonly string[]): boolean {
+export function containsAllWords(text: string, words: readonly string[]): boolean {
   const lower = text.toLowerCase();
   return words.every((word) => lower.includes(word));
 }

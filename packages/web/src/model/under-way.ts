@@ -1,10 +1,10 @@
 import { groupBy, some } from '@muster/core/browser';
 import type { UpdatesBody } from '@muster/protocol';
-import type { Answers, Cluster } from './cluster.ts';
-import { count, dotted, number } from './text.ts';
+import type { Cluster, ClusterResponses } from './cluster.ts';
+import { formatNumber, joinWithDots, pluralize } from './text.ts';
 
 /** One card in the "Under way" section: a machine or group of units in progress, or next. */
-export interface Step {
+export interface OperationStep {
   readonly subject: string;
   readonly state: string;
   readonly why?: string | null;
@@ -16,7 +16,7 @@ export interface Step {
 interface Work {
   readonly title: string;
   readonly counts: string;
-  readonly steps: readonly Step[];
+  readonly steps: readonly OperationStep[];
 }
 
 type UpdateRow = UpdatesBody['machines'][number];
@@ -24,7 +24,7 @@ type UpdateRow = UpdatesBody['machines'][number];
 const inHand = ['checking', 'rebooting', 'draining'] as const;
 
 /** Lists the updates, drains, rebalances and rolling changes that have not ended. */
-export function workUnderWay(cluster: Cluster): Work[] {
+export function operationsInProgress(cluster: Cluster): Work[] {
   const { answers } = cluster;
   return [...updates(cluster), ...drains(answers), ...rebalance(answers), ...rollouts(answers)];
 }
@@ -43,20 +43,20 @@ function* updates(cluster: Cluster): Generator<Work> {
     const version = open.find(({ nextVersion }) => nextVersion !== null)?.nextVersion;
     const counts = (['updated', ...inHand, 'waiting'] as const).map((state) => {
       const there = byState.get(state);
-      return there && `${number(there.length)} ${state === 'updated' ? 'current' : state}`;
+      return there && `${formatNumber(there.length)} ${state === 'updated' ? 'current' : state}`;
     });
     yield {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
-      counts: dotted(
+      counts: joinWithDots(
         ...counts,
         group?.paused && `paused by ${group.paused.by}`,
         group?.window && group.windowState,
       ),
       steps: [
-        ...busy.map(updateStep),
+        ...busy.map(osUpdateStep),
         ...waiting
           .slice(0, 1)
-          .map((row) => ({ ...updateStep(row), state: 'is next', since: null })),
+          .map((row) => ({ ...osUpdateStep(row), state: 'is next', since: null })),
       ],
     };
   }
@@ -69,7 +69,7 @@ function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster)
   return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
 }
 
-export function updateStep(row: UpdateRow): Step {
+export function osUpdateStep(row: UpdateRow): OperationStep {
   const { machine, state, since, why, problem } = row;
   const step = {
     subject: machine,
@@ -81,7 +81,7 @@ export function updateStep(row: UpdateRow): Step {
   return state === 'draining' ? { ...step, progress: row } : step;
 }
 
-export function drainSteps(answers: Answers): Step[] {
+export function drainSteps(answers: ClusterResponses): OperationStep[] {
   return answers.machines.flatMap(({ id, task }) => {
     if (task?.type !== 'drain' || task.state !== 'draining') return [];
     const drain = answers.drains.find(({ machine }) => machine === id);
@@ -94,19 +94,19 @@ export function drainSteps(answers: Answers): Step[] {
   });
 }
 
-function* drains(answers: Answers): Generator<Work> {
+function* drains(answers: ClusterResponses): Generator<Work> {
   const steps = drainSteps(answers);
-  if (steps.length > 0) yield { title: 'Drain', counts: count(steps.length, 'machine'), steps };
+  if (steps.length > 0) yield { title: 'Drain', counts: pluralize(steps.length, 'machine'), steps };
 }
 
-function* rebalance({ summary }: Answers): Generator<Work> {
+function* rebalance({ summary }: ClusterResponses): Generator<Work> {
   if (!summary.rebalance || summary.rebalance.end?.type === 'failed') return;
   const { moved, moves, end, origin } = summary.rebalance;
   yield {
     title: 'Rebalance',
-    counts: dotted(
-      `${number(moved)} moved`,
-      `${number(moves.length)} moving`,
+    counts: joinWithDots(
+      `${formatNumber(moved)} moved`,
+      `${formatNumber(moves.length)} moving`,
       `by ${origin.by}`,
       end?.reason,
     ),
@@ -117,19 +117,19 @@ function* rebalance({ summary }: Answers): Generator<Work> {
   };
 }
 
-function* rollouts({ projects, summary: { rolling = [] } }: Answers): Generator<Work> {
+function* rollouts({ projects, summary: { rolling = [] } }: ClusterResponses): Generator<Work> {
   for (const { project, number: revision, state, subject, origin, why } of projects) {
     if (state !== 'rolling') continue;
     yield {
       title: `Rollout of ${project}, revision ${revision}`,
-      counts: dotted(subject, `by ${origin.by}`, why),
+      counts: joinWithDots(subject, `by ${origin.by}`, why),
       steps: [],
     };
   }
   if (rolling.length === 0) return;
   yield {
     title: 'Rolling change',
-    counts: `${number(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
+    counts: `${formatNumber(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
     steps: rolling.map(({ group, waiting, of, why }) => ({
       subject: group,
       state: 'turn',

@@ -1,10 +1,10 @@
 import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
-import { number } from '../model/text.ts';
-import { param, setParam } from './address.ts';
+import { formatNumber } from '../model/text.ts';
+import { getUrlParam, setParam } from './url-hash.ts';
 
 /** A search field whose text is stored in the URL parameter `name`. */
-export function WordFilter({ name, label, hint }: { name: string; label: string; hint: string }) {
+export function SearchField({ name, label, hint }: { name: string; label: string; hint: string }) {
   return (
     <label class="field">
       {label}
@@ -12,26 +12,26 @@ export function WordFilter({ name, label, hint }: { name: string; label: string;
         type="search"
         placeholder={hint}
         spellcheck={false}
-        value={param(name)}
+        value={getUrlParam(name)}
         onInput={(event) => setParam(name, event.currentTarget.value)}
       />
     </label>
   );
 }
 
-/** Returns the filter that is selected with the `Choices` buttons. */
-export const choice = (): string => param('show') || 'all';
+/** Returns the filter that is selected with the `FilterButtons` buttons. */
+export const selectedFilter = (): string => getUrlParam('show') || 'all';
 
 /** A group of filter buttons, each with the number of items that it selects. */
-export function Choices({ lists }: { lists: ReadonlyMap<string, readonly unknown[]> }) {
+export function FilterButtons({ lists }: { lists: ReadonlyMap<string, readonly unknown[]> }) {
   return (
     <div class="choices" role="group" aria-label="Show">
       {[...lists].map(([name, { length }]) => (
         <button
-          aria-pressed={choice() === name}
+          aria-pressed={selectedFilter() === name}
           onClick={() => setParam('show', name === 'all' ? '' : name)}
         >
-          {name} <small>{number(length)}</small>
+          {name} <small>{formatNumber(length)}</small>
         </button>
       ))}
     </div>
@@ -39,7 +39,7 @@ export function Choices({ lists }: { lists: ReadonlyMap<string, readonly unknown
 }
 
 /** Shows the first items of a list and more on request, which keeps a large cluster fast. */
-export function Limited<T>({
+export function ShowMoreList<T>({
   items,
   first,
   children,
@@ -54,7 +54,7 @@ export function Limited<T>({
       {items.slice(0, limit).map((item) => children(item))}
       {items.length > limit && (
         <button class="more" data-row onClick={() => setLimit(limit + 100)}>
-          {number(items.length - limit)} more …
+          {formatNumber(items.length - limit)} more …
         </button>
       )}
     </>

@@ -1,13 +1,13 @@
 import type { Copy } from '../model/cluster.ts';
-import { isWrong } from '../model/status.ts';
-import { Age, Mark, Sentence, Text } from './text.tsx';
+import { isProblem } from '../model/status.ts';
+import { Age, LinkedText, StatusIcon, Text } from './text.tsx';
 
 /** Shows systemd's state of a copy, with its time and reason. */
 export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
   if (state === null)
     return (
-      <span class={isWrong(status) ? 'problem' : 'quiet'}>
-        <Sentence of={reason ?? 'its machine has not reported yet'} />
+      <span class={isProblem(status) ? 'problem' : 'quiet'}>
+        <LinkedText of={reason ?? 'its machine has not reported yet'} />
       </span>
     );
   const { activeState, subState, since } = state;
@@ -16,8 +16,8 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
       <Text of={activeState === subState ? activeState : `${activeState} (${subState})`} /> for{' '}
       <Age since={since} />
       {reason && (
-        <span class={isWrong(status) ? 'why problem' : 'why'}>
-          <Sentence of={reason} />
+        <span class={isProblem(status) ? 'why problem' : 'why'}>
+          <LinkedText of={reason} />
         </span>
       )}
     </span>
@@ -36,7 +36,7 @@ export function CopyRow({
   return (
     <div class="row" data-row>
       <a class="name" href={href}>
-        <Mark of={copy.status} />
+        <StatusIcon of={copy.status} />
         <Text of={name} limit={256} />
       </a>
       <CopyState of={copy} />

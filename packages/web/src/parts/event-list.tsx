@@ -1,21 +1,21 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { maxEntries } from '../live/event-log.ts';
-import { foldEvents } from '../model/events.ts';
-import type { Entry, Line } from '../model/events.ts';
-import { clock, number } from '../model/text.ts';
+import { maxEventLogEntries } from '../live/event-log.ts';
+import { groupEventsIntoLines } from '../model/events.ts';
+import type { EventEntry, EventLine } from '../model/events.ts';
+import { formatNumber, formatTimeOfDay } from '../model/text.ts';
 import { usePage } from './hooks.ts';
-import { Problem, Sentence } from './text.tsx';
+import { ErrorMessage, LinkedText } from './text.tsx';
 
-export function EventLines({ lines }: { lines: readonly Line[] }) {
+export function EventLines({ lines }: { lines: readonly EventLine[] }) {
   return (
     <ol class="events">
       {lines.map(({ entry: { id, time, kind }, text }) => (
         <li key={id} data-row>
           <time title={time === null ? 'Its time was not recorded.' : new Date(time).toString()}>
-            {time === null ? '' : clock(time)}
+            {time === null ? '' : formatTimeOfDay(time)}
           </time>
           <i class={`mark ${kind}`} role="img" aria-label={kind} />
-          <Sentence of={text} />
+          <LinkedText of={text} />
         </li>
       ))}
     </ol>
@@ -28,13 +28,13 @@ export function EventList({
   first,
   isEndless = false,
 }: {
-  entries: readonly Entry[];
+  entries: readonly EventEntry[];
   first: number;
   isEndless?: boolean;
 }) {
   const { log } = usePage();
   const [limit, setLimit] = useState(first);
-  const lines = useMemo(() => foldEvents(entries, limit + 1), [entries, limit]);
+  const lines = useMemo(() => groupEventsIntoLines(entries, limit + 1), [entries, limit]);
   const button = useRef<HTMLButtonElement>(null);
   useEffect(() => {
     const atEnd = (): void => {
@@ -45,14 +45,14 @@ export function EventList({
     return () => removeEventListener('scroll', atEnd);
   }, [isEndless]);
   const hasMore = lines.length > limit;
-  const isFull = log.entries.length >= maxEntries;
+  const isFull = log.entries.length >= maxEventLogEntries;
   return (
     <>
       <EventLines lines={lines.slice(0, limit)} />
       {lines.length === 0 && (
         <p class="quiet">There are none{log.hasEarlier && ' among those that have been read'}.</p>
       )}
-      <Problem of={log.problem} />
+      <ErrorMessage of={log.problem} />
       {(hasMore || (log.hasEarlier && !isFull)) && (
         <button
           class="more"
@@ -65,7 +65,8 @@ export function EventList({
       )}
       {isFull && !hasMore && (
         <p class="quiet">
-          The page keeps {number(maxEntries)} events. musterctl events shows earlier ones.
+          The page keeps {formatNumber(maxEventLogEntries)} events. musterctl events shows earlier
+          ones.
         </p>
       )}
     </>

@@ -1,8 +1,8 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { recall, remember } from '../live/storage.ts';
+import { loadFromStorage, saveToStorage } from '../live/storage.ts';
 import type { Status } from '../model/status.ts';
-import { address, param, searchHref, setParam } from './address.ts';
-import { showKeys } from './keys.tsx';
+import { showShortcutsDialog } from './keys.tsx';
+import { getUrlParam, parseUrlHash, searchHref, setParam } from './url-hash.ts';
 
 const tabs = [
   ['', 'Now'],
@@ -23,7 +23,7 @@ export function Header({
   contact: keyof typeof marks;
   hasRoutes: boolean;
 }) {
-  const { view } = address();
+  const { view } = parseUrlHash();
   const shown = tabs.filter(([name]) => hasRoutes || name !== 'routes');
   return (
     <header>
@@ -42,14 +42,16 @@ export function Header({
         aria-label="Find"
         placeholder="Find a unit or machine   /"
         spellcheck={false}
-        value={view === 'units' ? param('q') : ''}
+        value={view === 'units' ? getUrlParam('q') : ''}
         onFocus={(event) => event.currentTarget.select()}
         onInput={({ currentTarget: { value } }) =>
-          address().view === 'units' ? setParam('q', value) : location.assign(searchHref(value))
+          parseUrlHash().view === 'units'
+            ? setParam('q', value)
+            : location.assign(searchHref(value))
         }
       />
       <SchemeButton />
-      <button class="keys" aria-label="Keys" title="Keys" onClick={showKeys}>
+      <button class="keys" aria-label="Keys" title="Keys" onClick={showShortcutsDialog}>
         ?
       </button>
       <small class="contact">
@@ -62,14 +64,14 @@ export function Header({
 
 /** Toggles between the system's colour scheme and the opposite one. */
 function SchemeButton() {
-  const [scheme, setScheme] = useState(recall('scheme') ?? '');
+  const [scheme, setScheme] = useState(loadFromStorage('scheme') ?? '');
   useLayoutEffect(() => {
     document.documentElement.style.colorScheme = scheme;
   }, [scheme]);
   const change = (): void => {
     const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
     const next = scheme === other ? '' : other;
-    remember('scheme', next);
+    saveToStorage('scheme', next);
     setScheme(next);
   };
   return (

@@ -1,15 +1,15 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import { messageOf } from '../live/calls.ts';
-import type { Rights } from '../live/calls.ts';
 import type { EventLog } from '../live/event-log.ts';
+import { messageOf } from '../live/requests.ts';
+import type { UserRights } from '../live/requests.ts';
 import { sleep, whileVisible } from '../live/waiting.ts';
 import type { Cluster } from '../model/cluster.ts';
 
 interface Page {
   readonly cluster: Cluster;
   readonly log: EventLog;
-  readonly rights: Rights;
+  readonly rights: UserRights;
 }
 
 export const PageContext = createContext<Page | null>(null);
@@ -21,7 +21,7 @@ export function usePage(): Page {
 }
 
 /** Polls `read` every `everyMs` while the tab is visible, and restarts when `key` changes. */
-export function useAnswer<T>(
+export function usePolling<T>(
   read: (unwanted: AbortSignal) => Promise<T>,
   key: string,
   everyMs: number,
@@ -44,7 +44,7 @@ export function useAnswer<T>(
   return answer;
 }
 
-export function useRightsOn(unit: string | undefined): Rights {
+export function useRightsOnUnit(unit: string | undefined): UserRights {
   const { cluster, rights } = usePage();
   const owner = cluster.units.get(unit ?? '')?.body.project;
   const applies = rights.project === undefined || rights.project === owner;

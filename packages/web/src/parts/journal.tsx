@@ -1,11 +1,11 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { messageOf } from '../live/calls.ts';
 import { readJournal } from '../live/journal.ts';
 import type { JournalSource } from '../live/journal.ts';
+import { messageOf } from '../live/requests.ts';
 import { sleep, whileVisible } from '../live/waiting.ts';
 import type { JournalLine } from '../model/journal-line.ts';
-import { clock, hasWords, wordsOf } from '../model/text.ts';
-import { Problem, Text } from './text.tsx';
+import { containsAllWords, formatTimeOfDay, splitSearchWords } from '../model/text.ts';
+import { ErrorMessage, Text } from './text.tsx';
 
 /** The number of journal lines in memory. The filter searches all of them. */
 const keptLines = 2000;
@@ -23,11 +23,11 @@ export function Journal({ source, filter }: { source: JournalSource; filter: str
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [lines, filter]);
-  const words = wordsOf(filter);
-  const shown = lines?.filter(({ text }) => hasWords(text, words)).slice(-shownLines);
+  const words = splitSearchWords(filter);
+  const shown = lines?.filter(({ text }) => containsAllWords(text, words)).slice(-shownLines);
   return (
     <>
-      <Problem of={problem} />
+      <ErrorMessage of={problem} />
       <div
         class="journal"
         role="log"
@@ -41,7 +41,7 @@ export function Journal({ source, filter }: { source: JournalSource; filter: str
         {shown?.map(({ key, time, text, isOwn }) => (
           <p key={key} class={isOwn ? '' : 'quiet'}>
             <time title={time === null ? '' : new Date(time).toString()}>
-              {time !== null && clock(time)}
+              {time !== null && formatTimeOfDay(time)}
             </time>
             <Text of={text} />
           </p>

@@ -11,7 +11,7 @@ const help = [
   ['?', 'show these keys'],
 ] as const;
 
-export function KeyHelp({ hasRoutes }: { hasRoutes: boolean }) {
+export function ShortcutsDialog({ hasRoutes }: { hasRoutes: boolean }) {
   const shown = help.filter(([keys]) => hasRoutes || keys !== '4');
   return (
     <dialog aria-label="Keys" onClick={(event) => event.currentTarget.close()}>
@@ -32,7 +32,7 @@ export function KeyHelp({ hasRoutes }: { hasRoutes: boolean }) {
   );
 }
 
-export const showKeys = (): void => document.querySelector('dialog')?.showModal();
+export const showShortcutsDialog = (): void => document.querySelector('dialog')?.showModal();
 
 const actions: Readonly<Record<string, () => void>> = {
   '/': () => document.querySelector<HTMLInputElement>('header input')?.focus(),
@@ -42,10 +42,10 @@ const actions: Readonly<Record<string, () => void>> = {
   '4': () => document.querySelector<HTMLElement>('nav [href="#/routes"]')?.click(),
   j: () => moveBy(1),
   k: () => moveBy(-1),
-  '?': showKeys,
+  '?': showShortcutsDialog,
 };
 
-export function onKey(event: KeyboardEvent): void {
+export function handleShortcutKey(event: KeyboardEvent): void {
   const { key, target, ctrlKey, metaKey, altKey } = event;
   if (ctrlKey || metaKey || altKey || event.isComposing) return;
   const isField = target instanceof HTMLInputElement || target instanceof HTMLSelectElement;

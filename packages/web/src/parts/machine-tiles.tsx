@@ -1,22 +1,22 @@
-import { groupBy } from '@muster/core/browser';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { noteOf } from '../model/cluster.ts';
+import { groupBy } from '@muster/core/browser';
+import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
-import { isWrong, labelOf } from '../model/status.ts';
+import { isProblem, statusLabel } from '../model/status.ts';
 import type { Status } from '../model/status.ts';
 import {
-  count,
-  dotted,
-  groupOf,
   instanceOf,
   isTemplate,
-  naturally,
-  plain,
-  shortName,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  sanitizeText,
+  shortUnitName,
+  templateOrUnitName,
 } from '../model/text.ts';
-import { machineHref, unitHref } from './address.ts';
-import { Mark, Text } from './text.tsx';
+import { StatusIcon, Text } from './text.tsx';
+import { machineHref, unitHref } from './url-hash.ts';
 
 /* The components that draw one machine in the overview, at each of three levels of detail. */
 
@@ -36,47 +36,47 @@ function isLit({ machine, words }: Props, unit = ''): boolean {
 function classesOf(props: Props): string {
   const { presence, copies } = props.machine;
   const isDim = !isLit(props) && !copies.some(({ unit }) => isLit(props, unit));
-  return `${presence}${noteOf(props.machine) === null ? '' : ' noted'}${isDim ? ' dim' : ''}`;
+  return `${presence}${machineBadge(props.machine) === null ? '' : ' noted'}${isDim ? ' dim' : ''}`;
 }
 
 function Tile({ children, ...props }: Props & { children: ComponentChildren }) {
   const { id, name, copies } = props.machine;
   return (
     <div class={`tile ${classesOf(props)}`} data-row>
-      <a class="head" href={machineHref(id)} title={plain(name, 256)}>
+      <a class="head" href={machineHref(id)} title={sanitizeText(name, 256)}>
         <Text of={name} limit={64} />
-        <small>{noteOf(props.machine) ?? copies.length}</small>
+        <small>{machineBadge(props.machine) ?? copies.length}</small>
       </a>
       {children}
     </div>
   );
 }
 
-export function NamesTile(props: Props) {
-  const copies = props.machine.copies.toSorted((a, b) => naturally(a.unit, b.unit));
+export function MachineUnitNames(props: Props) {
+  const copies = props.machine.copies.toSorted((a, b) => naturalOrder(a.unit, b.unit));
   const link = ({ unit, machine, status }: Copy, text: string) => (
     <a
       key={unit}
       class={`copy ${status}${isLit(props, unit) ? '' : ' dim'}`}
       href={unitHref(unit, machine)}
-      title={`${unit}: ${labelOf(status)}`}
+      title={`${unit}: ${statusLabel(status)}`}
     >
-      <Mark of={status} />
-      {plain(text)}
+      <StatusIcon of={status} />
+      {sanitizeText(text)}
     </a>
   );
   return (
     <Tile {...props}>
-      {[...groupBy(copies, ({ unit }) => groupOf(unit))].map(([group, members]) =>
+      {[...groupBy(copies, ({ unit }) => templateOrUnitName(unit))].map(([group, members]) =>
         isTemplate(group) ? (
           <p key={group} class="instances">
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
-              {shortName(group)}
+              {shortUnitName(group)}
             </span>
             {members.map((copy) => link(copy, instanceOf(copy.unit)))}
           </p>
         ) : (
-          <p key={group}>{link(members[0], shortName(group))}</p>
+          <p key={group}>{link(members[0], shortUnitName(group))}</p>
         ),
       )}
     </Tile>
@@ -95,7 +95,7 @@ const shapes: Readonly<Record<Status, string>> = {
 };
 
 /** Draws a machine's units as squares, with one SVG path per status to keep the DOM small. */
-export function SquaresTile({ columns, ...props }: Props & { columns: number }) {
+export function MachineSquares({ columns, ...props }: Props & { columns: number }) {
   const { copies } = props.machine;
   const [pointed, setPointed] = useState<Copy>();
   const paths = new Map<string, string>();
@@ -126,7 +126,9 @@ export function SquaresTile({ columns, ...props }: Props & { columns: number }) 
         }}
       >
         <title>
-          {pointed ? `${pointed.unit}: ${labelOf(pointed.status)}` : count(copies.length, 'unit')}
+          {pointed
+            ? `${pointed.unit}: ${statusLabel(pointed.status)}`
+            : pluralize(copies.length, 'unit')}
         </title>
         {[...paths].map(([kind, path]) => (
           <path key={kind} class={kind} d={path} />
@@ -136,16 +138,16 @@ export function SquaresTile({ columns, ...props }: Props & { columns: number }) 
   );
 }
 
-export function Cell(props: Props) {
+export function MachineCell(props: Props) {
   const { id, name, body, copies } = props.machine;
-  const wrong = copies.filter(({ status }) => isWrong(status)).length;
+  const wrong = copies.filter(({ status }) => isProblem(status)).length;
   const share = body?.promised
     ? Math.round((100 * body.promised.memoryBytes) / (body.capacity.memoryBytes || 1))
     : 0;
-  const label = dotted(
-    plain(name, 64),
-    noteOf(props.machine),
-    count(copies.length, 'unit'),
+  const label = joinWithDots(
+    sanitizeText(name, 64),
+    machineBadge(props.machine),
+    pluralize(copies.length, 'unit'),
     wrong > 0 && `${wrong} wrong`,
     body && `${share} % of memory promised`,
   );

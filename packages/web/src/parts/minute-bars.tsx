@@ -1,23 +1,24 @@
 import { useMemo } from 'preact/hooks';
-import { minuteMs, minuteOf } from '../model/events.ts';
-import type { Entry } from '../model/events.ts';
-import { clock, count } from '../model/text.ts';
+import { epochMinuteOf, minuteMs } from '../model/events.ts';
+import type { EventEntry } from '../model/events.ts';
+import { formatTimeOfDay, pluralize } from '../model/text.ts';
 import { usePage } from './hooks.ts';
 
-export const minuteLabel = (minute: number): string => clock(minute * minuteMs).slice(0, 5);
+export const minuteLabel = (minute: number): string =>
+  formatTimeOfDay(minute * minuteMs).slice(0, 5);
 
 /** A bar for each minute of the last hour. The arrow keys move between them. */
-export function MinuteBars({
+export function EventsPerMinuteChart({
   entries,
   chosen,
   onChoose,
 }: {
-  entries: readonly Entry[];
+  entries: readonly EventEntry[];
   chosen?: number;
   onChoose: (minute: number) => void;
 }) {
   const { readSince } = usePage().log;
-  const now = minuteOf(Date.now());
+  const now = epochMinuteOf(Date.now());
   const bars = useMemo(() => countByMinute(entries, now), [entries, now]);
   const most = Math.max(1, ...bars.map(({ all }) => all));
   return (
@@ -33,7 +34,7 @@ export function MinuteBars({
               class={isUnread ? 'unread' : ''}
               tabIndex={minute === now ? 0 : -1}
               aria-pressed={minute === chosen}
-              title={`${minuteLabel(minute)}: ${isUnread ? 'not read yet' : `${count(all, 'event')}, ${wrong} wrong`}`}
+              title={`${minuteLabel(minute)}: ${isUnread ? 'not read yet' : `${pluralize(all, 'event')}, ${wrong} wrong`}`}
               style={{
                 '--all': `${height}%`,
                 '--wrong': `${wrong && Math.max(8, (height * wrong) / all)}%`,
@@ -49,7 +50,7 @@ export function MinuteBars({
   );
 }
 
-function countByMinute(entries: readonly Entry[], now: number) {
+function countByMinute(entries: readonly EventEntry[], now: number) {
   const bars = Array.from({ length: 60 }, (_, index) => ({
     minute: now - 59 + index,
     all: 0,
@@ -57,7 +58,7 @@ function countByMinute(entries: readonly Entry[], now: number) {
   }));
   for (const { at, kind } of entries) {
     // Clamp to the current minute, because a machine's clock can be ahead of the browser's.
-    const bar = bars[59 - Math.max(0, now - minuteOf(at))];
+    const bar = bars[59 - Math.max(0, now - epochMinuteOf(at))];
     if (bar === undefined) continue;
     bar.all += 1;
     if (kind === 'wrong') bar.wrong += 1;

@@ -1,21 +1,21 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Machine } from '../model/cluster.ts';
-import { areasOf, densityOf, fitCells } from '../model/layout.ts';
-import { labelOf, statuses } from '../model/status.ts';
-import { number, wordsOf } from '../model/text.ts';
-import { workUnderWay } from '../model/under-way.ts';
+import { chooseDetailLevel, fitMachineCells, groupMachinesByLocation } from '../model/layout.ts';
+import { statusesWorstFirst, statusLabel } from '../model/status.ts';
+import { formatNumber, splitSearchWords } from '../model/text.ts';
+import { operationsInProgress } from '../model/under-way.ts';
 import { usePage } from './hooks.ts';
-import { Cell, NamesTile, SquaresTile } from './machine-tiles.tsx';
-import { Mark, Text } from './text.tsx';
+import { MachineCell, MachineSquares, MachineUnitNames } from './machine-tiles.tsx';
+import { StatusIcon, Text } from './text.tsx';
 
 /** The height of the legend, and the least space reserved above the picture, in pixels. */
 const legendHeight = 36;
 const leastTop = 350;
 
 /** The overview of all machines with their units. `light` has the words to highlight. */
-export function Picture({ light }: { light: string }) {
+export function ClusterMap({ light }: { light: string }) {
   const { cluster } = usePage();
-  const hasWork = workUnderWay(cluster).length > 0;
+  const hasWork = operationsInProgress(cluster).length > 0;
   const frame = useRef<HTMLDivElement>(null);
   const [room, setRoom] = useState({ width: 0, height: 0 });
   // Do not measure again when a cause card appears, because the machines would jump around.
@@ -28,12 +28,12 @@ export function Picture({ light }: { light: string }) {
     addEventListener('resize', measure);
     return () => removeEventListener('resize', measure);
   }, [hasWork]);
-  const density = densityOf(cluster);
+  const density = chooseDetailLevel(cluster);
   const picture = useMemo(() => {
     if (room.width === 0) return null;
-    const words = wordsOf(light);
-    const areas = areasOf([...cluster.machines.values()]);
-    const { cell, across } = fitCells(areas, room.width, room.height);
+    const words = splitSearchWords(light);
+    const areas = groupMachinesByLocation([...cluster.machines.values()]);
+    const { cell, across } = fitMachineCells(areas, room.width, room.height);
     const columns = Math.max(
       12,
       Math.ceil(Math.sqrt((2 * cluster.units.size) / cluster.machines.size)),
@@ -44,9 +44,10 @@ export function Picture({ light }: { light: string }) {
     );
     const tile = (machine: Machine) => {
       if (density === 'names')
-        return <NamesTile key={machine.id} machine={machine} words={words} />;
-      if (density === 'cells') return <Cell key={machine.id} machine={machine} words={words} />;
-      return <SquaresTile key={machine.id} machine={machine} words={words} columns={columns} />;
+        return <MachineUnitNames key={machine.id} machine={machine} words={words} />;
+      if (density === 'cells')
+        return <MachineCell key={machine.id} machine={machine} words={words} />;
+      return <MachineSquares key={machine.id} machine={machine} words={words} columns={columns} />;
     };
     return (
       <div
@@ -62,7 +63,7 @@ export function Picture({ light }: { light: string }) {
           <section key={label} style={{ '--machines': machines.length }}>
             {label && (
               <h2>
-                <Text of={label} limit={64} /> <small>{number(machines.length)}</small>
+                <Text of={label} limit={64} /> <small>{formatNumber(machines.length)}</small>
               </h2>
             )}
             <div>{machines.map(tile)}</div>
@@ -77,10 +78,10 @@ export function Picture({ light }: { light: string }) {
       <p class="legend">
         {density === 'cells'
           ? 'A square is a machine, filled by the memory that it has promised. Its number counts the units that are wrong.'
-          : statuses.toReversed().map((status) => (
+          : statusesWorstFirst.toReversed().map((status) => (
               <span>
-                <Mark of={status} />
-                {labelOf(status)}
+                <StatusIcon of={status} />
+                {statusLabel(status)}
               </span>
             ))}
       </p>

@@ -1,17 +1,17 @@
-import type { Step } from '../model/under-way.ts';
-import { Age, Sentence } from './text.tsx';
+import type { OperationStep } from '../model/under-way.ts';
+import { Age, LinkedText } from './text.tsx';
 
-export function StepCard({
+export function OperationStepCard({
   step: { subject, state, since, why, progress, isWaiting },
 }: {
-  step: Step;
+  step: OperationStep;
 }) {
   return (
     <div class={isWaiting ? 'step waiting' : 'step'} data-row>
       <b>
-        <Sentence of={subject} />
+        <LinkedText of={subject} />
       </b>{' '}
-      <Sentence of={state} />
+      <LinkedText of={state} />
       {progress && ` ${progress.moved} of ${progress.of}`}
       {since != null && (
         <span class="quiet">
@@ -22,7 +22,7 @@ export function StepCard({
       {progress && <progress value={progress.moved} max={progress.of || 1} />}
       {why && (
         <p class="quiet">
-          <Sentence of={why} />
+          <LinkedText of={why} />
         </p>
       )}
     </div>

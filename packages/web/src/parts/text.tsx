@@ -1,21 +1,21 @@
 import { useEffect, useState } from 'preact/hooks';
-import { labelOf } from '../model/status.ts';
+import { statusLabel } from '../model/status.ts';
 import type { Status } from '../model/status.ts';
-import { duration, isTemplate, plain, shortName } from '../model/text.ts';
-import { groupHref, machineHref } from './address.ts';
+import { formatDuration, isTemplate, sanitizeText, shortUnitName } from '../model/text.ts';
 import { usePage } from './hooks.ts';
+import { machineHref, unitOrTemplateHref } from './url-hash.ts';
 
 /** Shows untrusted text from the cluster, truncated and without control characters. */
 export function Text({ of, limit }: { of: string; limit?: number }) {
-  return <bdi>{plain(of, limit)}</bdi>;
+  return <bdi>{sanitizeText(of, limit)}</bdi>;
 }
 
 const namesAndIds = /([\w:@\\.-]{1,255}\.[a-z]{4,9}\b|\b[0-9a-f]{32}\b|\b[0-9a-f]{8}\b)/;
 
 /** Shows a sentence in which units are links, and ids of machines are links with their names. */
-export function Sentence({ of }: { of: string }) {
+export function LinkedText({ of }: { of: string }) {
   const { machines, shortIds, units } = usePage().cluster;
-  const parts = plain(of)
+  const parts = sanitizeText(of)
     .split(namesAndIds)
     .map((part, index) => {
       if (index % 2 === 0) return part;
@@ -27,7 +27,7 @@ export function Sentence({ of }: { of: string }) {
           </a>
         );
       return units.has(part) || isTemplate(part) ? (
-        <a href={groupHref(part)}>{shortName(part)}</a>
+        <a href={unitOrTemplateHref(part)}>{shortUnitName(part)}</a>
       ) : (
         part
       );
@@ -36,8 +36,8 @@ export function Sentence({ of }: { of: string }) {
 }
 
 /** The icon of a status. Each has its own shape, so that it does not depend on colour. */
-export function Mark({ of }: { of: Status }) {
-  return <i class={`mark ${of}`} role="img" aria-label={labelOf(of)} />;
+export function StatusIcon({ of }: { of: Status }) {
+  return <i class={`mark ${of}`} role="img" aria-label={statusLabel(of)} />;
 }
 
 export function Age({ since }: { since: number }) {
@@ -47,13 +47,13 @@ export function Age({ since }: { since: number }) {
     const timer = setTimeout(() => setNow(Date.now()), ms < 60_000 ? 1000 : 20_000);
     return () => clearTimeout(timer);
   });
-  return <time title={new Date(since).toString()}>{duration(ms)}</time>;
+  return <time title={new Date(since).toString()}>{formatDuration(ms)}</time>;
 }
 
-export function Problem({ of }: { of: string | null | undefined }) {
+export function ErrorMessage({ of }: { of: string | null | undefined }) {
   return of ? (
     <p class="problem" role="alert">
-      <Sentence of={of} />
+      <LinkedText of={of} />
     </p>
   ) : null;
 }

@@ -1,9 +1,9 @@
-import type { UnitRequest, UnitsWrittenBody } from '@muster/protocol';
 import { useEffect, useState } from 'preact/hooks';
-import { ask, messageOf } from '../live/calls.ts';
+import type { UnitRequest, UnitsWrittenBody } from '@muster/protocol';
+import { messageOf, requestJson } from '../live/requests.ts';
 import type { Unit } from '../model/cluster.ts';
-import { clock, count } from '../model/text.ts';
-import { Problem } from './text.tsx';
+import { formatTimeOfDay, pluralize } from '../model/text.ts';
+import { ErrorMessage } from './text.tsx';
 
 type Verb = 'Restart' | 'Start' | 'Stop';
 
@@ -22,12 +22,12 @@ export function UnitButtons({ unit: { body, copies } }: { unit: Unit }) {
     setUnconfirmed(null);
     setOutcome({ note: 'Asking …', isBusy: true });
     try {
-      const { units } = await ask<UnitsWrittenBody>('v1/units', {
+      const { units } = await requestJson<UnitsWrittenBody>('v1/units', {
         units: [{ name: body.name, ...changes[verb] }],
       });
       if (units[0]?.result === 'conflict')
         throw new Error('others keep changing the unit; try again');
-      setOutcome({ note: `${verb} asked for at ${clock(Date.now())}.` });
+      setOutcome({ note: `${verb} asked for at ${formatTimeOfDay(Date.now())}.` });
     } catch (error) {
       setOutcome({ problem: `${verb}: ${messageOf(error)}` });
     }
@@ -49,13 +49,13 @@ export function UnitButtons({ unit: { body, copies } }: { unit: Unit }) {
       {unconfirmed && (
         <button class="danger" onClick={() => void send(unconfirmed)}>
           Yes, {unconfirmed.toLowerCase()} it
-          {copies.length > 1 && ` on ${count(copies.length, 'machine')} at once`}
+          {copies.length > 1 && ` on ${pluralize(copies.length, 'machine')} at once`}
         </button>
       )}
       <span class="quiet" role="status">
         {unconfirmed === 'Stop' ? 'It stays loaded.' : outcome.note}
       </span>
-      <Problem of={outcome.problem} />
+      <ErrorMessage of={outcome.problem} />
     </div>
   );
 }

@@ -1,23 +1,27 @@
 import { useEffect, useMemo } from 'preact/hooks';
 import { machineName } from '../model/cluster.ts';
 import type { Cluster } from '../model/cluster.ts';
-import { minuteMs, minuteOf } from '../model/events.ts';
-import type { Entry } from '../model/events.ts';
-import { hasWords, wordsOf } from '../model/text.ts';
-import { param, setParam } from '../parts/address.ts';
-import { choice, Choices, WordFilter } from '../parts/controls.tsx';
+import { epochMinuteOf, minuteMs } from '../model/events.ts';
+import type { EventEntry } from '../model/events.ts';
+import { containsAllWords, splitSearchWords } from '../model/text.ts';
+import { FilterButtons, SearchField, selectedFilter } from '../parts/controls.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage } from '../parts/hooks.ts';
-import { MinuteBars, minuteLabel } from '../parts/minute-bars.tsx';
+import { EventsPerMinuteChart, minuteLabel } from '../parts/minute-bars.tsx';
+import { getUrlParam, setParam } from '../parts/url-hash.ts';
 
 export function EventsView() {
   const { cluster, log } = usePage();
-  const query = param('q');
-  const minute = Number(param('minute')) || 0;
-  const found = useMemo(() => search(cluster, log.entries, wordsOf(query)), [log.entries, query]);
+  const query = getUrlParam('q');
+  const minute = Number(getUrlParam('minute')) || 0;
+  const found = useMemo(
+    () => search(cluster, log.entries, splitSearchWords(query)),
+    [log.entries, query],
+  );
   const ofHour = useMemo(() => byFilter(found), [found]);
   const lists = useMemo(
-    () => (minute === 0 ? ofHour : byFilter(found.filter(({ at }) => minuteOf(at) === minute))),
+    () =>
+      minute === 0 ? ofHour : byFilter(found.filter(({ at }) => epochMinuteOf(at) === minute)),
     [found, minute],
   );
   useEffect(() => {
@@ -27,23 +31,23 @@ export function EventsView() {
   return (
     <>
       <h1>Events</h1>
-      <MinuteBars
-        entries={ofHour.get(choice()) ?? []}
+      <EventsPerMinuteChart
+        entries={ofHour.get(selectedFilter()) ?? []}
         chosen={minute}
         onChoose={(next) => setParam('minute', next === minute ? '' : String(next))}
       />
       <div class="tools">
-        <Choices lists={lists} />
+        <FilterButtons lists={lists} />
         {minute > 0 && (
           <button aria-pressed title="Show all minutes" onClick={() => setParam('minute', '')}>
             {minuteLabel(minute)} ×
           </button>
         )}
-        <WordFilter name="q" label="Filter" hint="a word" />
+        <SearchField name="q" label="Filter" hint="a word" />
       </div>
       <EventList
         key={location.hash}
-        entries={lists.get(choice()) ?? []}
+        entries={lists.get(selectedFilter()) ?? []}
         first={100}
         isEndless={minute === 0}
       />
@@ -53,16 +57,16 @@ export function EventsView() {
 
 function search(
   cluster: Cluster,
-  entries: readonly Entry[],
+  entries: readonly EventEntry[],
   words: readonly string[],
-): readonly Entry[] {
+): readonly EventEntry[] {
   if (words.length === 0) return entries;
   return entries.filter(({ text, machine }) =>
-    hasWords(`${text} ${machineName(cluster, machine)}`, words),
+    containsAllWords(`${text} ${machineName(cluster, machine)}`, words),
   );
 }
 
-function byFilter(entries: readonly Entry[]): Map<string, readonly Entry[]> {
+function byFilter(entries: readonly EventEntry[]): Map<string, readonly EventEntry[]> {
   return new Map([
     ['all', entries],
     ['wrong', entries.filter(({ kind }) => kind === 'wrong')],

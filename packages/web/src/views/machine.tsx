@@ -1,19 +1,25 @@
-import type { MachineBody, MachineUseBody } from '@muster/protocol';
 import { useMemo } from 'preact/hooks';
-import { ask } from '../live/calls.ts';
-import { noteOf } from '../model/cluster.ts';
+import type { MachineBody, MachineUseBody } from '@muster/protocol';
+import { requestJson } from '../live/requests.ts';
+import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
-import { wrongFirst } from '../model/status.ts';
-import { bytes, count, dotted, naturally, number, shortName } from '../model/text.ts';
-import { drainSteps, updateStep } from '../model/under-way.ts';
-import { unitHref } from '../parts/address.ts';
-import { Limited } from '../parts/controls.tsx';
+import { problemsFirst } from '../model/status.ts';
+import {
+  formatBytes,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+} from '../model/text.ts';
+import { drainSteps, osUpdateStep } from '../model/under-way.ts';
+import { ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
-import { useAnswer, usePage } from '../parts/hooks.ts';
-import { StepCard } from '../parts/step-card.tsx';
-import { Problem, Text } from '../parts/text.tsx';
-import { UseTable } from '../parts/use-table.tsx';
+import { usePage, usePolling } from '../parts/hooks.ts';
+import { OperationStepCard } from '../parts/step-card.tsx';
+import { ErrorMessage, Text } from '../parts/text.tsx';
+import { unitHref } from '../parts/url-hash.ts';
+import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 export function MachineView({ id }: { id: string }) {
   const { cluster, log } = usePage();
@@ -21,17 +27,19 @@ export function MachineView({ id }: { id: string }) {
   const machine = cluster.machines.get(id);
   if (machine === undefined) return <h1>There is no such machine.</h1>;
   const { name, body, known, update } = machine;
-  const copies = machine.copies.toSorted((a, b) => wrongFirst(a, b) || naturally(a.unit, b.unit));
+  const copies = machine.copies.toSorted(
+    (a, b) => problemsFirst(a, b) || naturalOrder(a.unit, b.unit),
+  );
   const leads = cluster.answers.summary.leader?.machine === id;
   return (
     <>
       <h1>
         <Text of={name} limit={256} />
-        {noteOf(machine) && ` is ${noteOf(machine)}`}
+        {machineBadge(machine) && ` is ${machineBadge(machine)}`}
       </h1>
       <p class="lead">
         <Text
-          of={dotted(
+          of={joinWithDots(
             known?.address,
             leads && 'the leader',
             known && `musterd ${known.version}`,
@@ -42,27 +50,27 @@ export function MachineView({ id }: { id: string }) {
         />
       </p>
       <p class="metadata">
-        <Limited items={Object.entries(known?.metadata ?? {})} first={20}>
+        <ShowMoreList items={Object.entries(known?.metadata ?? {})} first={20}>
           {([key, value]) => <Text of={`${key}=${value}`} limit={200} />}
-        </Limited>
+        </ShowMoreList>
       </p>
       <Maintenance machine={machine} />
       <div class="columns">
         <div>
           {body && <Resources body={body} />}
-          {body && <UseTable key={id} of="machine" name={id} />}
-          <h2>{count(copies.length, 'unit')}</h2>
+          {body && <ResourceUsageTable key={id} of="machine" name={id} />}
+          <h2>{pluralize(copies.length, 'unit')}</h2>
           <div class="rows">
-            <Limited items={copies} first={100}>
+            <ShowMoreList items={copies} first={100}>
               {(copy) => (
                 <CopyRow
                   key={copy.unit}
                   copy={copy}
-                  name={shortName(copy.unit)}
+                  name={shortUnitName(copy.unit)}
                   href={unitHref(copy.unit, id)}
                 />
               )}
-            </Limited>
+            </ShowMoreList>
           </div>
         </div>
         <aside>
@@ -77,8 +85,8 @@ export function MachineView({ id }: { id: string }) {
 function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
   const steps = drainSteps(usePage().cluster.answers).filter(({ subject }) => subject === id);
   if (update?.state === 'waiting')
-    steps.push({ ...updateStep(update), state: 'waits for a reboot' });
-  else if (update?.task === 'reboot') steps.push(updateStep(update));
+    steps.push({ ...osUpdateStep(update), state: 'waits for a reboot' });
+  else if (update?.task === 'reboot') steps.push(osUpdateStep(update));
   const { task, cordon, awaySince } = body ?? {};
   if (task?.state === 'drained')
     steps.push({ subject: id, state: `was drained by ${task.origin.by}`, since: task.since });
@@ -98,15 +106,15 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
   return (
     <div class="steps">
       {steps.map((step) => (
-        <StepCard step={step} />
+        <OperationStepCard step={step} />
       ))}
     </div>
   );
 }
 
 function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) {
-  const { value, problem } = useAnswer(
-    () => ask<MachineUseBody>(`v1/machines/${id}/use`),
+  const { value, problem } = usePolling(
+    () => requestJson<MachineUseBody>(`v1/machines/${id}/use`),
     id,
     5000,
   );
@@ -135,10 +143,10 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
   return (
     <>
       <div class="gauges">
-        {gauge('CPUs', 'cpus', number)}
-        {gauge('Memory', 'memoryBytes', bytes)}
+        {gauge('CPUs', 'cpus', formatNumber)}
+        {gauge('Memory', 'memoryBytes', formatBytes)}
       </div>
-      <Problem of={problem} />
+      <ErrorMessage of={problem} />
     </>
   );
 }

@@ -1,43 +1,43 @@
+import { useMemo } from 'preact/hooks';
 import { some, votesPhrase } from '@muster/core/browser';
 import type { CausesBody } from '@muster/protocol';
-import { useMemo } from 'preact/hooks';
-import { lastOwnLine } from '../live/journal.ts';
+import { fetchLastLogLine } from '../live/journal.ts';
 import type { Cluster } from '../model/cluster.ts';
-import { foldEvents, minuteOf } from '../model/events.ts';
+import { epochMinuteOf, groupEventsIntoLines } from '../model/events.ts';
 import type { Status } from '../model/status.ts';
-import { count, dotted, number } from '../model/text.ts';
-import { workUnderWay } from '../model/under-way.ts';
-import { param } from '../parts/address.ts';
-import { Limited, WordFilter } from '../parts/controls.tsx';
+import { formatNumber, joinWithDots, pluralize } from '../model/text.ts';
+import { operationsInProgress } from '../model/under-way.ts';
+import { SearchField, ShowMoreList } from '../parts/controls.tsx';
 import { EventLines } from '../parts/event-list.tsx';
-import { useAnswer, usePage, useRightsOn } from '../parts/hooks.ts';
-import { MinuteBars } from '../parts/minute-bars.tsx';
-import { Picture } from '../parts/picture.tsx';
-import { StepCard } from '../parts/step-card.tsx';
-import { Age, Mark, Sentence, Text } from '../parts/text.tsx';
+import { usePage, usePolling, useRightsOnUnit } from '../parts/hooks.ts';
+import { EventsPerMinuteChart } from '../parts/minute-bars.tsx';
+import { ClusterMap } from '../parts/picture.tsx';
+import { OperationStepCard } from '../parts/step-card.tsx';
+import { Age, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
+import { getUrlParam } from '../parts/url-hash.ts';
 
 type Cause = CausesBody['causes'][number];
 
-export function NowView({ verdict }: { verdict: string }) {
+export function OverviewView({ verdict }: { verdict: string }) {
   const { cluster } = usePage();
   return (
     <>
       <h1 aria-live="polite">{verdict}</h1>
       <p class="lead">
-        <Sentence of={summaryOf(cluster)} />
+        <LinkedText of={summaryOf(cluster)} />
       </p>
       <div class="causes">
-        <Limited items={cluster.answers.causes?.causes ?? []} first={6}>
+        <ShowMoreList items={cluster.answers.causes?.causes ?? []} first={6}>
           {(cause) => <CauseCard key={cause.key} cause={cause} />}
-        </Limited>
+        </ShowMoreList>
       </div>
       <UnderWay />
       <div class="columns">
         <div>
           <div class="tools">
-            <WordFilter name="light" label="Light up" hint="a unit or machine" />
+            <SearchField name="light" label="Light up" hint="a unit or machine" />
           </div>
-          <Picture light={param('light')} />
+          <ClusterMap light={getUrlParam('light')} />
         </div>
         <LastHour />
       </div>
@@ -52,11 +52,11 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
   const gone = [...machines.values()]
     .filter(({ presence }) => presence === 'gone')
     .map(({ id }) => id);
-  return dotted(
-    count(answers.machines.length, 'machine'),
-    `${count(copies.filter(({ status }) => status === 'up').length, 'unit copy', 'unit copies')} up`,
-    changing > 0 && `${number(changing)} changing`,
-    counts.away > 0 && `musterd is stopped on ${count(counts.away, 'machine')}`,
+  return joinWithDots(
+    pluralize(answers.machines.length, 'machine'),
+    `${pluralize(copies.filter(({ status }) => status === 'up').length, 'unit copy', 'unit copies')} up`,
+    changing > 0 && `${formatNumber(changing)} changing`,
+    counts.away > 0 && `musterd is stopped on ${pluralize(counts.away, 'machine')}`,
     gone.length > 0 && `${some(gone, 2)} ${gone.length === 1 ? 'has' : 'have'} left`,
     leader && `led by ${leader.machine}`,
     votes !== undefined && votesPhrase(votes),
@@ -72,12 +72,12 @@ const marks: Readonly<Record<string, Status>> = {
 };
 
 function CauseCard({ cause: { code, title, why, remedy, since, example } }: { cause: Cause }) {
-  const rights = useRightsOn(example?.unit);
+  const rights = useRightsOnUnit(example?.unit);
   return (
     <article data-row>
-      <Mark of={marks[code] ?? 'failed'} />
+      <StatusIcon of={marks[code] ?? 'failed'} />
       <h3>
-        <Sentence of={title} />
+        <LinkedText of={title} />
         {since !== null && (
           <span class="quiet">
             {' '}
@@ -86,7 +86,7 @@ function CauseCard({ cause: { code, title, why, remedy, since, example } }: { ca
         )}
       </h3>
       <p class="quiet">
-        <Sentence of={why} />
+        <LinkedText of={why} />
       </p>
       {remedy && (
         <p class="quiet">
@@ -99,8 +99,8 @@ function CauseCard({ cause: { code, title, why, remedy, since, example } }: { ca
 }
 
 function LastLine({ of: { unit, machine, since } }: { of: NonNullable<Cause['example']> }) {
-  const read = (unwanted: AbortSignal) => lastOwnLine({ unit, machine }, unwanted);
-  const { value } = useAnswer(read, `${unit} ${machine} ${since}`, 60_000);
+  const read = (unwanted: AbortSignal) => fetchLastLogLine({ unit, machine }, unwanted);
+  const { value } = usePolling(read, `${unit} ${machine} ${since}`, 60_000);
   return value ? (
     <samp>
       <Text of={value} limit={240} />
@@ -109,7 +109,7 @@ function LastLine({ of: { unit, machine, since } }: { of: NonNullable<Cause['exa
 }
 
 function UnderWay() {
-  const work = workUnderWay(usePage().cluster);
+  const work = operationsInProgress(usePage().cluster);
   if (work.length === 0) return null;
   return (
     <section class="under-way">
@@ -119,13 +119,13 @@ function UnderWay() {
           <h3>
             <Text of={title} />{' '}
             <span class="quiet">
-              <Sentence of={counts} />
+              <LinkedText of={counts} />
             </span>
           </h3>
           <div class="steps">
-            <Limited items={steps} first={8}>
-              {(step) => <StepCard key={step.subject} step={step} />}
-            </Limited>
+            <ShowMoreList items={steps} first={8}>
+              {(step) => <OperationStepCard key={step.subject} step={step} />}
+            </ShowMoreList>
           </div>
         </div>
       ))}
@@ -135,19 +135,19 @@ function UnderWay() {
 
 function LastHour() {
   const { entries, isFollowing } = usePage().log;
-  const now = minuteOf(Date.now());
+  const now = epochMinuteOf(Date.now());
   const lines = useMemo(() => {
     const notable = entries.filter(
-      ({ kind, at }) => kind !== 'routine' && (at === null || now - minuteOf(at) < 60),
+      ({ kind, at }) => kind !== 'routine' && (at === null || now - epochMinuteOf(at) < 60),
     );
-    return foldEvents(notable, 8);
+    return groupEventsIntoLines(notable, 8);
   }, [entries, now]);
   return (
     <aside>
       <h2>
         <a href="#/events">The last hour</a>
       </h2>
-      <MinuteBars
+      <EventsPerMinuteChart
         entries={entries}
         onChoose={(minute) => location.assign(`#/events?minute=${minute}`)}
       />

@@ -1,15 +1,22 @@
 import { useRef, useState } from 'preact/hooks';
 import { some } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
-import { ask } from '../live/calls.ts';
+import { requestJson } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
-import { isWrong, proxyMarks, statusOfRoute, wrongFirst } from '../model/status.ts';
+import { isProblem, problemsFirst, statusByProxyState, statusOfRoute } from '../model/status.ts';
 import type { Route, Status } from '../model/status.ts';
-import { count, dotted, hasWords, naturally, shortName, wordsOf } from '../model/text.ts';
-import { param, unitHref } from '../parts/address.ts';
-import { Limited, WordFilter } from '../parts/controls.tsx';
-import { useAnswer, usePage } from '../parts/hooks.ts';
-import { Mark, Problem, Sentence, Text } from '../parts/text.tsx';
+import {
+  containsAllWords,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+  splitSearchWords,
+} from '../model/text.ts';
+import { SearchField, ShowMoreList } from '../parts/controls.tsx';
+import { usePage, usePolling } from '../parts/hooks.ts';
+import { ErrorMessage, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
+import { getUrlParam, unitHref } from '../parts/url-hash.ts';
 
 /** Routes are polled, because changes of addresses and proxy reports have no events. */
 const everyMs = 2000;
@@ -27,27 +34,27 @@ export function RoutesView() {
 function AllRoutes() {
   // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody>();
-  const { value = last.current, problem } = useAnswer(
-    () => ask<RoutesBody>('v1/routes'),
+  const { value = last.current, problem } = usePolling(
+    () => requestJson<RoutesBody>('v1/routes'),
     '',
     everyMs,
   );
   last.current = value;
-  if (value === undefined) return <Problem of={problem} />;
+  if (value === undefined) return <ErrorMessage of={problem} />;
   const { routes, proxies, note } = value;
-  const words = wordsOf(param('q'));
+  const words = splitSearchWords(getUrlParam('q'));
   const found = routes
-    .filter(({ name, units }) => hasWords(`${name} ${units.join(' ')}`, words))
+    .filter(({ name, units }) => containsAllWords(`${name} ${units.join(' ')}`, words))
     .map((route) => ({ route, status: statusOfRoute(route, proxies) }))
-    .sort(wrongFirst);
+    .sort(problemsFirst);
   return (
     <>
-      <Problem of={problem ?? note} />
+      <ErrorMessage of={problem ?? note} />
       <div class="tools">
-        <WordFilter name="q" label="Only" hint="a host or unit" />
+        <SearchField name="q" label="Only" hint="a host or unit" />
       </div>
       <div class="rows wide routes">
-        <Limited items={found} first={100}>
+        <ShowMoreList items={found} first={100}>
           {(row) => (
             <RouteRow
               key={row.route.name}
@@ -56,7 +63,7 @@ function AllRoutes() {
               startsOpen={found.length <= 3}
             />
           )}
-        </Limited>
+        </ShowMoreList>
       </div>
       {found.length === 0 && <p class="quiet">No route matches.</p>}
       {proxies.length > 0 && <Proxies of={value} />}
@@ -71,30 +78,30 @@ function RouteRow(props: { route: Route; status: Status; entries: number; starts
     <>
       <div class="row" data-row>
         <button class="name" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          <Mark of={props.status} />
+          <StatusIcon of={props.status} />
           <Text of={name} />
         </button>
         <span class="quiet">
-          {dotted(
+          {joinWithDots(
             wanted === 0 ? 'not running' : `${up} of ${wanted} up`,
-            `${servedBy.length} of ${count(props.entries, 'proxy', 'proxies')}`,
+            `${servedBy.length} of ${pluralize(props.entries, 'proxy', 'proxies')}`,
           )}
         </span>
-        <Sentence of={some(units, 2)} />
+        <LinkedText of={some(units, 2)} />
         <span>
           <Text of={certificate ? `certificate: ${certificate.summary}` : 'plain HTTP'} />
           {certificate?.note && (
             <span class="why problem">
-              <Sentence of={certificate.note} />
+              <LinkedText of={certificate.note} />
             </span>
           )}
         </span>
       </div>
       {isOpen && (
         <div class="members">
-          <Limited items={copies.toSorted((a, b) => naturally(a.unit, b.unit))} first={50}>
+          <ShowMoreList items={copies.toSorted((a, b) => naturalOrder(a.unit, b.unit))} first={50}>
             {(copy) => <RouteCopy key={`${copy.unit} ${copy.machine}`} of={copy} />}
-          </Limited>
+          </ShowMoreList>
         </div>
       )}
     </>
@@ -109,11 +116,11 @@ function RouteCopy({ of }: { of: Route['copies'][number] }) {
   return (
     <div class="row" data-row>
       <a class="name" href={unitHref(unit, machine)}>
-        <Mark of={isWrong(own) ? own : mark} />
-        <Text of={shortName(unit)} />
+        <StatusIcon of={isProblem(own) ? own : mark} />
+        <Text of={shortUnitName(unit)} />
       </a>
       <span class="quiet">{getsRequests ? 'gets requests' : 'gets no requests'}</span>
-      <Sentence of={machine} />
+      <LinkedText of={machine} />
       <Text of={`${address.includes(':') ? `[${address}]` : address}:${port ?? 'auto'}`} />
     </div>
   );
@@ -128,14 +135,16 @@ function Proxies({ of: { proxies, proxyUnit } }: { of: RoutesBody }) {
         {proxies.map(({ machine, state, problem, refused, notes }) => (
           <div key={machine} class="row" data-row>
             <a class="name" href={unitHref(proxyUnit ?? '', machine)}>
-              <Mark of={problem !== null || refused.length > 0 ? 'failed' : proxyMarks[state]} />
+              <StatusIcon
+                of={problem !== null || refused.length > 0 ? 'failed' : statusByProxyState[state]}
+              />
               <Text of={machineName(cluster, machine)} limit={64} />
             </a>
             <span class="quiet">
               {notes.length === 0 && 'up and current'}
               {notes.map((note) => (
                 <span class="why">
-                  <Sentence of={note} />
+                  <LinkedText of={note} />
                 </span>
               ))}
             </span>

@@ -1,38 +1,45 @@
+import { useMemo, useRef, useState } from 'preact/hooks';
 import { groupBy, some } from '@muster/core/browser';
 import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
-import { useMemo, useRef, useState } from 'preact/hooks';
-import { ask, unitPath } from '../live/calls.ts';
+import { requestJson, unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
-import { wrongFirst } from '../model/status.ts';
-import { dotted, instanceOf, isTemplate, naturally, plain, shortName } from '../model/text.ts';
-import { machineHref, param, setParam } from '../parts/address.ts';
-import { Limited, WordFilter } from '../parts/controls.tsx';
+import { problemsFirst } from '../model/status.ts';
+import {
+  instanceOf,
+  isTemplate,
+  joinWithDots,
+  naturalOrder,
+  sanitizeText,
+  shortUnitName,
+} from '../model/text.ts';
+import { SearchField, ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
-import { useAnswer, usePage, useRightsOn } from '../parts/hooks.ts';
+import { usePage, usePolling, useRightsOnUnit } from '../parts/hooks.ts';
 import { Journal } from '../parts/journal.tsx';
-import { Problem, Sentence, Text } from '../parts/text.tsx';
+import { ErrorMessage, LinkedText, Text } from '../parts/text.tsx';
 import { UnitButtons } from '../parts/unit-buttons.tsx';
-import { UseTable } from '../parts/use-table.tsx';
+import { getUrlParam, machineHref, setParam } from '../parts/url-hash.ts';
+import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 const wishes = { launched: 'meant to run', loaded: 'loaded, not started', inactive: 'only stored' };
 
 export function UnitView({ name }: { name: string }) {
   const { cluster, log } = usePage();
-  const rights = useRightsOn(name);
+  const rights = useRightsOnUnit(name);
   const unit = cluster.units.get(name);
   const events = useMemo(() => log.entries.filter((entry) => entry.unit === name), [log.entries]);
   const nameOf = ({ machine }: Copy): string => machineName(cluster, machine) || 'no machine';
   const copies = (unit?.copies ?? cluster.copies.filter((copy) => copy.unit === name)).toSorted(
-    (a, b) => wrongFirst(a, b) || naturally(nameOf(a), nameOf(b)),
+    (a, b) => problemsFirst(a, b) || naturalOrder(nameOf(a), nameOf(b)),
   );
   const isKept = copies.some(({ state }) => state?.kept !== undefined);
   const unknown = isKept ? 'The backup does not know this unit.' : 'There is no such unit.';
   return (
     <>
       <h1>
-        <Text of={shortName(name)} limit={256} />
+        <Text of={shortUnitName(name)} limit={256} />
       </h1>
       <p class="lead">
         <Text of={unit ? summaryOf(unit) : unknown} />
@@ -43,7 +50,7 @@ export function UnitView({ name }: { name: string }) {
           <div>
             {copies.length > 0 && <h2>Where</h2>}
             <div class="rows">
-              <Limited items={copies} first={6}>
+              <ShowMoreList items={copies} first={6}>
                 {(copy) => (
                   <CopyRow
                     key={copy.machine}
@@ -52,9 +59,9 @@ export function UnitView({ name }: { name: string }) {
                     href={copy.machine === null ? undefined : machineHref(copy.machine)}
                   />
                 )}
-              </Limited>
+              </ShowMoreList>
             </div>
-            {copies.length > 0 && <UseTable key={name} of="unit" name={name} />}
+            {copies.length > 0 && <ResourceUsageTable key={name} of="unit" name={name} />}
             {rights.canInspect && <JournalSection unit={name} copies={copies} />}
             {unit && <WhyHere unit={unit} />}
             {unit && rights.canInspect && <FileSection unit={unit} />}
@@ -72,8 +79,8 @@ export function UnitView({ name }: { name: string }) {
 function summaryOf({
   body: { name, description, desiredState, isGlobal, project, origin },
 }: Unit): string {
-  return dotted(
-    description && plain(description, 200).replace(/%i/gi, instanceOf(name)),
+  return joinWithDots(
+    description && sanitizeText(description, 200).replace(/%i/gi, instanceOf(name)),
     wishes[desiredState],
     isGlobal && 'global',
     project && `project ${project}`,
@@ -87,7 +94,7 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
   // Remember the shown machine, so that the journal does not switch when copies are reordered.
   const shown = useRef('');
   const machine =
-    [param('machine'), shown.current].find((id) => machines.includes(id)) ?? machines[0];
+    [getUrlParam('machine'), shown.current].find((id) => machines.includes(id)) ?? machines[0];
   if (machine === undefined) return null;
   shown.current = machine;
   return (
@@ -102,14 +109,14 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
           >
             {machines.map((id) => (
               <option key={id} value={id}>
-                {plain(machineName(cluster, id), 64)}
+                {sanitizeText(machineName(cluster, id), 64)}
               </option>
             ))}
           </select>
         )}
-        <WordFilter name="filter" label="Filter" hint="words in a line" />
+        <SearchField name="filter" label="Filter" hint="words in a line" />
       </div>
-      <Journal key={machine} source={{ unit, machine }} filter={param('filter')} />
+      <Journal key={machine} source={{ unit, machine }} filter={getUrlParam('filter')} />
     </section>
   );
 }
@@ -129,8 +136,8 @@ const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], 
 
 function WhyHere({ unit: { body, status } }: { unit: Unit }) {
   const key = `${body.revision} ${status} ${body.machines.length} ${body.machines[0]?.machine}`;
-  const { value, problem } = useAnswer(
-    () => ask<ExplanationBody>(`${unitPath(body.name)}/explanation`),
+  const { value, problem } = usePolling(
+    () => requestJson<ExplanationBody>(`${unitApiPath(body.name)}/explanation`),
     key,
     15_000,
   );
@@ -142,29 +149,29 @@ function WhyHere({ unit: { body, status } }: { unit: Unit }) {
   return (
     <section class="explanation">
       <h2>{value && value.status !== 'placed' ? 'Why nowhere' : 'Why here'}</h2>
-      <Problem of={problem} />
+      <ErrorMessage of={problem} />
       {value &&
         [value.reason, ...value.notes].map((text) => (
           <p>
-            <Sentence of={text} />
+            <LinkedText of={text} />
           </p>
         ))}
       <div class="rows">
-        <Limited items={lines} first={6}>
+        <ShowMoreList items={lines} first={6}>
           {(same) => (
             <div class="row" data-row>
-              <Sentence
+              <LinkedText
                 of={some(
                   same.map(({ machine }) => machine),
                   2,
                 )}
               />
               <span class="quiet">
-                <Sentence of={dotted(verdicts[same[0].verdict], same[0].reason)} />
+                <LinkedText of={joinWithDots(verdicts[same[0].verdict], same[0].reason)} />
               </span>
             </div>
           )}
-        </Limited>
+        </ShowMoreList>
       </div>
     </section>
   );
@@ -182,8 +189,8 @@ function FileSection({ unit }: { unit: Unit }) {
 }
 
 function FileText({ unit: { body } }: { unit: Unit }) {
-  const { value, problem } = useAnswer(
-    () => ask<UnitDetailBody>(unitPath(body.name)),
+  const { value, problem } = usePolling(
+    () => requestJson<UnitDetailBody>(unitApiPath(body.name)),
     body.hash,
     60_000,
   );
@@ -192,6 +199,6 @@ function FileText({ unit: { body } }: { unit: Unit }) {
       <Text of={value.file ?? 'It is missing in etcd.'} limit={100_000} />
     </pre>
   ) : (
-    <Problem of={problem} />
+    <ErrorMessage of={problem} />
   );
 }

@@ -1,27 +1,33 @@
-import type { Several } from '@muster/core/browser';
-import { groupBy } from '@muster/core/browser';
 import { useMemo, useState } from 'preact/hooks';
-import { machineName, noteOf } from '../model/cluster.ts';
+import { groupBy } from '@muster/core/browser';
+import type { Several } from '@muster/core/browser';
+import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
-import { isWrong, labelOf, statuses, worse, wrongFirst } from '../model/status.ts';
+import {
+  isProblem,
+  problemsFirst,
+  statusesWorstFirst,
+  statusLabel,
+  worseStatus,
+} from '../model/status.ts';
 import type { Status } from '../model/status.ts';
 import {
-  count,
-  dotted,
-  groupOf,
-  hasWords,
+  containsAllWords,
+  formatNumber,
   instanceOf,
   isTemplate,
-  naturally,
-  number,
-  shortName,
-  wordsOf,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+  splitSearchWords,
+  templateOrUnitName,
 } from '../model/text.ts';
-import { machineHref, param, unitHref } from '../parts/address.ts';
-import { choice, Choices, Limited } from '../parts/controls.tsx';
+import { FilterButtons, selectedFilter, ShowMoreList } from '../parts/controls.tsx';
 import { CopyState } from '../parts/copy-row.tsx';
 import { usePage } from '../parts/hooks.ts';
-import { Mark, Sentence, Text } from '../parts/text.tsx';
+import { LinkedText, StatusIcon, Text } from '../parts/text.tsx';
+import { getUrlParam, machineHref, unitHref } from '../parts/url-hash.ts';
 
 interface Group {
   readonly name: string;
@@ -31,20 +37,20 @@ interface Group {
 
 export function UnitsView() {
   const { cluster } = usePage();
-  const query = param('q');
-  const lists = useMemo(() => search(cluster, wordsOf(query)), [cluster, query]);
-  const chosen = lists.get(choice());
+  const query = getUrlParam('q');
+  const lists = useMemo(() => search(cluster, splitSearchWords(query)), [cluster, query]);
+  const chosen = lists.get(selectedFilter());
   const groups = useMemo(() => groupsOf(chosen ?? []), [chosen]);
-  const isNarrowed = (query !== '' || choice() !== 'all') && groups.length <= 3;
+  const isNarrowed = (query !== '' || selectedFilter() !== 'all') && groups.length <= 3;
   return (
     <>
       <h1>Units</h1>
       <div class="tools">
-        <Choices lists={lists} />
+        <FilterButtons lists={lists} />
       </div>
-      <FoundMachines words={wordsOf(query)} />
-      <div class="rows wide" key={`${query} ${choice()}`}>
-        <Limited items={groups} first={100}>
+      <FoundMachines words={splitSearchWords(query)} />
+      <div class="rows wide" key={`${query} ${selectedFilter()}`}>
+        <ShowMoreList items={groups} first={100}>
           {(group) =>
             group.units.length === 1 ? (
               <UnitRow key={group.name} unit={group.units[0]} />
@@ -52,7 +58,7 @@ export function UnitsView() {
               <GroupRow key={group.name} group={group} startsOpen={isNarrowed} />
             )
           }
-        </Limited>
+        </ShowMoreList>
       </div>
       {groups.length === 0 && (
         <p class="quiet">
@@ -69,14 +75,19 @@ export function UnitsView() {
 function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]> {
   const units = [...cluster.units.values()];
   const inUse = new Set(
-    units.flatMap(({ body: { name } }) => (groupOf(name) === name ? [] : groupOf(name))),
+    units.flatMap(({ body: { name } }) =>
+      templateOrUnitName(name) === name ? [] : templateOrUnitName(name),
+    ),
   );
   const textOf = ({ body, copies }: Unit): string =>
     `${body.name} ${body.description ?? ''} ${copies.map(({ machine }) => machineName(cluster, machine)).join(' ')}`;
   const found = units.filter(
-    (unit) => !inUse.has(unit.body.name) && (words.length === 0 || hasWords(textOf(unit), words)),
+    (unit) =>
+      !inUse.has(unit.body.name) && (words.length === 0 || containsAllWords(textOf(unit), words)),
   );
-  const byFilter = groupBy(found, ({ status }) => (isWrong(status) ? 'wrong' : labelOf(status)));
+  const byFilter = groupBy(found, ({ status }) =>
+    isProblem(status) ? 'wrong' : statusLabel(status),
+  );
   const filters = ['wrong', 'changing', 'up', 'not running'];
   return new Map([
     ['all', found],
@@ -85,13 +96,13 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
 }
 
 function groupsOf(found: readonly Unit[]): Group[] {
-  return [...groupBy(found, ({ body }) => groupOf(body.name))]
+  return [...groupBy(found, ({ body }) => templateOrUnitName(body.name))]
     .map(([name, units]) => ({
       name,
       units,
-      status: units.map(({ status }) => status).reduce(worse),
+      status: units.map(({ status }) => status).reduce(worseStatus),
     }))
-    .sort(wrongFirst);
+    .sort(problemsFirst);
 }
 
 function FoundMachines({ words }: { words: readonly string[] }) {
@@ -99,23 +110,27 @@ function FoundMachines({ words }: { words: readonly string[] }) {
   if (words.length === 0) return null;
   const found = [...machines.values()].filter(
     ({ id, name, known }) =>
-      hasWords(`${name} ${known?.address ?? ''}`, words) ||
+      containsAllWords(`${name} ${known?.address ?? ''}`, words) ||
       (words.join('').length >= 8 && id.startsWith(words.join(''))),
   );
   return (
     <div class="rows">
-      <Limited items={found} first={3}>
+      <ShowMoreList items={found} first={3}>
         {(machine) => (
           <div key={machine.id} class="row" data-row>
             <a class="name" href={machineHref(machine.id)}>
               <Text of={machine.name} limit={64} />
             </a>
             <span class="quiet">
-              {dotted('machine', noteOf(machine), count(machine.copies.length, 'unit'))}
+              {joinWithDots(
+                'machine',
+                machineBadge(machine),
+                pluralize(machine.copies.length, 'unit'),
+              )}
             </span>
           </div>
         )}
-      </Limited>
+      </ShowMoreList>
     </div>
   );
 }
@@ -125,8 +140,8 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
   return (
     <div class="row" data-row>
       <a class="name" href={unitHref(body.name)}>
-        <Mark of={status} />
-        <Text of={shortName(body.name)} />
+        <StatusIcon of={status} />
+        <Text of={shortUnitName(body.name)} />
       </a>
       {copies.length > 1 ? <StatusBar of={copies} /> : first && <CopyState of={first} />}
       {!first && (
@@ -134,7 +149,9 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
           {isTemplate(body.name) ? 'a template without instances' : 'on no machine'}
         </span>
       )}
-      <Sentence of={copies.length > 1 ? count(copies.length, 'machine') : (first?.machine ?? '')} />
+      <LinkedText
+        of={copies.length > 1 ? pluralize(copies.length, 'machine') : (first?.machine ?? '')}
+      />
       <Text of={body.description?.replace(/%i/gi, instanceOf(body.name)) ?? ''} limit={120} />
     </div>
   );
@@ -151,7 +168,7 @@ function GroupRow({
   const shown = useMemo(
     () =>
       isOpen
-        ? units.toSorted((a, b) => wrongFirst(a, b) || naturally(a.body.name, b.body.name))
+        ? units.toSorted((a, b) => problemsFirst(a, b) || naturalOrder(a.body.name, b.body.name))
         : [],
     [units, isOpen],
   );
@@ -159,18 +176,18 @@ function GroupRow({
     <>
       <div class="row" data-row>
         <button class="name" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          <Mark of={status} />
-          <Text of={shortName(name)} />
+          <StatusIcon of={status} />
+          <Text of={shortUnitName(name)} />
         </button>
         <StatusBar of={units} />
-        <span>{count(units.length, 'instance')}</span>
+        <span>{pluralize(units.length, 'instance')}</span>
         <Text of={units[0].body.description?.replace(/%i/gi, '…') ?? ''} limit={120} />
       </div>
       {isOpen && (
         <div class="members">
-          <Limited items={shown} first={50}>
+          <ShowMoreList items={shown} first={50}>
             {(unit) => <UnitRow key={unit.body.name} unit={unit} />}
-          </Limited>
+          </ShowMoreList>
         </div>
       )}
     </>
@@ -179,7 +196,7 @@ function GroupRow({
 
 function StatusBar({ of }: { of: readonly { readonly status: Status }[] }) {
   const groups = groupBy(of, ({ status }) => status);
-  const parts = statuses
+  const parts = statusesWorstFirst
     .map((status) => ({ status, size: groups.get(status)?.length ?? 0 }))
     .filter(({ size }) => size > 0);
   return (
@@ -189,7 +206,9 @@ function StatusBar({ of }: { of: readonly { readonly status: Status }[] }) {
           <i class={status} style={{ flexGrow: size }} />
         ))}
       </span>
-      {dotted(...parts.map(({ status, size }) => `${number(size)} ${labelOf(status)}`))}
+      {joinWithDots(
+        ...parts.map(({ status, size }) => `${formatNumber(size)} ${statusLabel(status)}`),
+      )}
     </span>
   );
 }

@@ -3,24 +3,24 @@ import type { ApiClient } from '@muster/client';
 import type { HolderBody } from '@muster/protocol';
 import { rolePhrase } from '@muster/trust';
 import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { machinesNamed, machineWords, matchesMachine } from '../../connection/find-machine.ts';
+import { machineArgHelp, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
-import { localDay } from '../../output/time-text.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
-export function addCertificate(program: Command, { terminal, connect }: Context): void {
+export function addCertificateCommand(program: Command, { terminal, connect }: Context): void {
   const certificate = program.command('certificate').description('list or revoke certificates');
   certificate
     .command('list')
     .description('list the people, programs and machines that have certificates')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
-      const { certificates } = await connect().certificates().catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
+      const { certificates } = await connect().certificates().catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, certificates);
       const header = ['NAME', 'ROLE', 'HOSTNAME', 'UNTIL', 'STATE'];
       terminal.print(formatTable(header, certificates.map(cellsOf), false).join('\n'));
@@ -28,10 +28,10 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
   certificate
     .command('revoke')
     .description('revoke the access of a person, program or machine')
-    .argument('<name>', `a name, or a machine: ${machineWords}`)
+    .argument('<name>', `a name, or a machine: ${machineArgHelp}`)
     .addOption(yesOption())
-    .addOption(dataOption())
-    .action(async (text: string, options: ConfirmOptions & DataOptions) => {
+    .addOption(formatOption())
+    .action(async (text: string, options: ConfirmOptions & OutputOptions) => {
       const client = connect();
       const { name, role, hostname } = await findHolder(client, text);
       if (hostname !== null) {
@@ -61,11 +61,11 @@ async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly 
 }
 
 function cellsOf({ name, hostname, expiresAt, state, ...rights }: HolderBody): string[] {
-  return [name, rolePhrase(rights), hostname ?? '-', localDay(expiresAt), state];
+  return [name, rolePhrase(rights), hostname ?? '-', formatLocalDate(expiresAt), state];
 }
 
 async function findHolder(client: ApiClient, text: string): Promise<HolderBody> {
-  const { certificates } = await client.certificates().catch(explainOldVersion);
+  const { certificates } = await client.certificates().catch(throwUpgradeHint);
   const named = certificates.find(({ name }) => name === text);
   if (named !== undefined) return named;
   const ids = (await machinesNamed(client, text)).map(({ id }) => id);

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { expiryOf } from '@muster/trust';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { machineSocket } from '../../connection/endpoint-option.ts';
+import { localApiSocket } from '../../connection/endpoint-option.ts';
 import {
   clusterNames,
   readLogin,
@@ -10,10 +10,10 @@ import {
   selectedCluster,
 } from '../../connection/logins.ts';
 import { printable } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
-import { localDay } from '../../output/time-text.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
 interface Row {
   readonly cluster: string;
@@ -24,13 +24,13 @@ interface Row {
   readonly servers: readonly string[];
 }
 
-export function addContext(program: Command, context: Context): void {
+export function addContextCommand(program: Command, context: Context): void {
   program
     .command('context')
     .description('list the clusters that you are logged in to, or select one')
     .argument('[cluster]', 'name of a cluster')
-    .addOption(dataOption())
-    .action(async (cluster: string | undefined, { output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async (cluster: string | undefined, { output }: OutputOptions) => {
       const { terminal, environment } = context;
       const names = clusterNames(environment);
       if (cluster !== undefined && !names.includes(cluster)) {
@@ -45,7 +45,7 @@ export function addContext(program: Command, context: Context): void {
         return terminal.printError('You are logged in nowhere: see `musterctl help login`.');
       }
       terminal.print(tableOf(rows).join('\n'));
-      const first = environment['MUSTER_ENDPOINT'] ?? machineSocket();
+      const first = environment['MUSTER_ENDPOINT'] ?? localApiSocket();
       if (first !== null) terminal.printError(`${first} is asked first, unless you add --cluster.`);
     });
 }
@@ -73,7 +73,9 @@ function readRow(cluster: string, { environment, terminal }: Context): Row | nul
 function tableOf(rows: readonly Row[]): string[] {
   const cells = rows.map(({ isSelected, cluster, name, role, expiresAt, servers }) => {
     const hosts = servers.join(',').replaceAll('https://', '');
-    return [isSelected ? '*' : '', cluster, name, role, localDay(expiresAt), hosts].map(printable);
+    return [isSelected ? '*' : '', cluster, name, role, formatLocalDate(expiresAt), hosts].map(
+      printable,
+    );
   });
   return formatTable(['', 'CLUSTER', 'NAME', 'ROLE', 'UNTIL', 'SERVERS'], cells, false);
 }

@@ -1,9 +1,9 @@
-import type { InitRequest } from '@muster/core';
 import type { Command } from 'commander';
+import type { InitRequest } from '@muster/core';
 import type { Context } from '../../connection/context.ts';
 import { runSetup } from '../../connection/run-setup.ts';
 
-export function addInit(program: Command, context: Context): void {
+export function addInitCommand(program: Command, context: Context): void {
   program
     .command('init')
     .description('make this machine a cluster')

@@ -1,7 +1,7 @@
-import { parseTimeSpan } from '@muster/core';
-import type { InitRequest } from '@muster/core';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
+import { parseTimeSpan } from '@muster/core';
+import type { InitRequest } from '@muster/core';
 import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
 import { runSetup } from '../../connection/run-setup.ts';
@@ -12,7 +12,7 @@ interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
   readonly wait?: number;
 }
 
-export function addJoin(program: Command, context: Context): void {
+export function addJoinCommand(program: Command, context: Context): void {
   program
     .command('join')
     .description('add this machine to a cluster, or bring it back')

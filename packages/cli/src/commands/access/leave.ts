@@ -3,7 +3,7 @@ import type { Context } from '../../connection/context.ts';
 import { runSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
-export function addLeave(program: Command, context: Context): void {
+export function addLeaveCommand(program: Command, context: Context): void {
   program
     .command('leave')
     .description('move the units of this machine away, and take it out of its cluster')

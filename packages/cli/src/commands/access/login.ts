@@ -7,21 +7,21 @@ import { createKey, parseToken, rolePhrase } from '@muster/trust';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
-import { machineSocket } from '../../connection/endpoint-option.ts';
-import { assertNotExpired } from '../../connection/login-target.ts';
+import { localApiSocket } from '../../connection/endpoint-option.ts';
+import { assertLoginNotExpired } from '../../connection/login-target.ts';
 import {
   clusterNamePattern,
   clusterNames,
-  isTaken,
+  holdsOtherLogin,
   loginDirectory,
   readLogin,
   selectCluster,
   selectedCluster,
-  writeAddresses,
   writeLogin,
+  writeLoginAddresses,
 } from '../../connection/logins.ts';
 import { printable } from '../../output/plain-text.ts';
-import { localDay } from '../../output/time-text.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
 interface LoginOptions {
   readonly cluster?: string;
@@ -30,7 +30,7 @@ interface LoginOptions {
   readonly timeout?: number;
 }
 
-export function addLogin(program: Command, context: Context): void {
+export function addLoginCommand(program: Command, context: Context): void {
   program
     .command('login')
     .description('get a certificate for a cluster, to use it from this computer')
@@ -66,22 +66,22 @@ async function login(
   const urls = addresses.map(urlOfAddress);
   const place = (cluster: string): string => loginDirectory(cluster, environment);
   const wanted = directory ?? (name === undefined ? null : place(name));
-  if (wanted !== null && isTaken(wanted, fingerprint)) {
+  if (wanted !== null && holdsOtherLogin(wanted, fingerprint)) {
     throw new OperationError(`${wanted} has other certificates: remove them, or take another name`);
   }
   const key = createKey();
   const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
   // The server chooses the cluster name, so it may be invalid or clash with an existing login.
   const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
-  const isFree = wanted !== null || !isTaken(place(own), fingerprint);
+  const isFree = wanted !== null || !holdsOtherLogin(place(own), fingerprint);
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
   writeLogin(wanted ?? place(cluster), credentials, { key, urls });
   if (directory === undefined) selectCluster(cluster, environment);
   const who = printable(`${credentials.name} (${rolePhrase(credentials)})`);
-  const until = localDay(credentials.expiresAt);
+  const until = formatLocalDate(credentials.expiresAt);
   terminal.print(`Logged in to cluster ${cluster} as ${who}, until ${until}.`);
   if (directory !== undefined) terminal.print(`ca.pem, cert.pem and key.pem are in ${directory}.`);
-  else if (machineSocket() !== null) {
+  else if (localApiSocket() !== null) {
     terminal.printError(
       `This machine's musterd is asked first, unless you add --cluster ${cluster}.`,
     );
@@ -105,7 +105,7 @@ async function readdress(
   for (const candidate of candidates) {
     const found = readLogin(candidate, environment);
     const isLast = candidate === candidates.at(-1);
-    if (isLast) assertNotExpired(found);
+    if (isLast) assertLoginNotExpired(found);
     const answer = await greetServer(addresses, { tls: found.tls, owner }).catch(
       (error: unknown) => {
         if (error instanceof WrongClusterError && !isLast) return null;
@@ -113,7 +113,10 @@ async function readdress(
       },
     );
     if (answer === null) continue;
-    writeAddresses(found.directory, { servers: answer.servers, urls: addresses.map(urlOfAddress) });
+    writeLoginAddresses(found.directory, {
+      servers: answer.servers,
+      urls: addresses.map(urlOfAddress),
+    });
     if (all.has(candidate)) selectCluster(candidate, environment);
     return terminal.print(`The login ${candidate} uses ${answer.url} now.`);
   }

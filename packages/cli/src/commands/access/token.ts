@@ -5,22 +5,22 @@ import type { AccessRole } from '@muster/core';
 import type { TokenBody } from '@muster/protocol';
 import { apiPort, idOfToken, rolePhrase } from '@muster/trust';
 import { UsageError } from '../../args/errors.ts';
-import { parseProject } from '../../args/option-values.ts';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { quote } from '../../connection/ssh-arguments.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { shellQuote } from '../../connection/ssh-arguments.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
-import { localMinute } from '../../output/time-text.ts';
+import { formatLocalDateTime } from '../../output/time-text.ts';
 
-interface CreateOptions extends DataOptions {
+interface CreateOptions extends OutputOptions {
   readonly project?: string;
   /** The lifetime of the token, in seconds. */
   readonly valid?: number;
 }
 
-export function addToken(program: Command, context: Context): void {
+export function addTokenCommand(program: Command, context: Context): void {
   const { terminal, connect } = context;
   const token = program.command('token').description('manage tokens for join and login');
   token
@@ -28,18 +28,18 @@ export function addToken(program: Command, context: Context): void {
     .description('create a token for join or login')
     .addArgument(new Argument('<role>', 'the role that the token gives').choices(accessRoles))
     .argument('[name]', 'the name of the admin, deployer or reader')
-    .option('--project <name>', 'the project of a deployer', parseProject)
+    .option('--project <name>', 'the project of a deployer', parseProjectName)
     .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((role: AccessRole, name: string | undefined, options: CreateOptions) =>
       create(context, options, { role, ...(name === undefined ? {} : { name }) }),
     );
   token
     .command('list')
     .description('list the valid tokens')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
-      const { tokens } = await connect().tokens().catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
+      const { tokens } = await connect().tokens().catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, tokens);
       const header = ['ID', 'ROLE', 'NAME', 'UNTIL', 'CREATED BY'];
       terminal.print(formatTable(header, tokens.map(cellsOf), false).join('\n'));
@@ -48,9 +48,9 @@ export function addToken(program: Command, context: Context): void {
     .command('revoke')
     .description('revoke a token')
     .argument('<token>', 'its id, or the whole token')
-    .addOption(dataOption())
-    .action(async (text: string, { output }: DataOptions) => {
-      const revoked = await connect().revokeToken(idIn(text)).catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async (text: string, { output }: OutputOptions) => {
+      const revoked = await connect().revokeToken(idIn(text)).catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, revoked);
       terminal.print(`Token ${revoked.id} is revoked. Certificates that came from it stay valid.`);
     });
@@ -81,17 +81,17 @@ async function create(
     ...(project === undefined ? {} : { project }),
     ...(valid === undefined ? {} : { validSeconds: valid }),
   };
-  const created = await connect().createToken(request).catch(explainOldVersion);
+  const created = await connect().createToken(request).catch(throwUpgradeHint);
   if (output !== 'text') return printData(terminal, output, created);
   const { token, expiresAt, servers = [] } = created;
   const hosts = servers.map((url) => new URL(url).host.replace(new RegExp(`:${apiPort}$`), ''));
   const [verb, who] = name === undefined ? ['join', `each new ${role}`] : ['login', name];
-  terminal.print(`Before ${localMinute(expiresAt)}, let ${who} run:`);
-  terminal.print(`  musterctl ${verb} ${quote(hosts.join(','))} ${token}`);
+  terminal.print(`Before ${formatLocalDateTime(expiresAt)}, let ${who} run:`);
+  terminal.print(`  musterctl ${verb} ${shellQuote(hosts.join(','))} ${token}`);
 }
 
 function cellsOf({ id, name, expiresAt, createdBy, ...rights }: TokenBody): string[] {
-  return [id, rolePhrase(rights), name ?? '-', localMinute(expiresAt), createdBy];
+  return [id, rolePhrase(rights), name ?? '-', formatLocalDateTime(expiresAt), createdBy];
 }
 
 /** Extracts the token's id. The secret must not be sent, as request paths go to the audit log. */

@@ -2,37 +2,37 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { LossesAcceptedBody, UnitBody } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
-import { assertCurrent } from '../../connection/api-errors.ts';
+import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findAbsent, machineWords } from '../../connection/find-machine.ts';
-import { brakeLines, lossLines } from '../../output/absent-lines.ts';
+import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
+import { brakeStatusLines, lostMachineUnitLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
-type Options = ConfirmOptions & DataOptions;
+type Options = ConfirmOptions & OutputOptions;
 
-export function addBrake(program: Command, context: Context): void {
+export function addBrakeCommand(program: Command, context: Context): void {
   const brake = program
     .command('brake')
     .description('show or release the brake, which stops failover when many machines vanish');
   brake
     .command('show', { isDefault: true })
     .description('show whether the brake is on, and which units it holds back')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
       const body = await context.connect().brake();
       if (output !== 'text') await printData(context.terminal, output, body);
-      else for (const line of brakeLines(body, body.absent)) context.terminal.print(line);
-      assertCurrent(context);
+      else for (const line of brakeStatusLines(body, body.absent)) context.terminal.print(line);
+      assertNotStale(context);
     });
   brake
     .command('release')
     .description('declare absent machines lost, so that their units start elsewhere')
-    .argument('[machine...]', `${machineWords} (default: all that are held back)`)
+    .argument('[machine...]', `${machineArgHelp} (default: all that are held back)`)
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((names: string[], options: Options) => release(context, names, options));
 }
 
@@ -45,13 +45,13 @@ async function release(
   const client = context.connect();
   const { absent } = await client.brake();
   const held = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
-  const machines = names.length === 0 ? held : await findAbsent(client, names);
+  const machines = names.length === 0 ? held : await findAbsentMachines(client, names);
   if (machines.length === 0) {
     if (options.output === 'text') terminal.print('The brake holds nothing back.');
     else await printData(terminal, options.output, []);
     return;
   }
-  await showLosses(client, machines, linePrinter(context, options));
+  await printUnitsOfLostMachines(client, machines, messagePrinter(context, options));
   await confirm(terminal, options, 'Place these units elsewhere?');
   const results = (await client.acceptLosses(machines)).machines;
   const refused = results.filter(({ result }) => result !== 'accepted');
@@ -73,22 +73,22 @@ function refusalText({ machine, result }: LossesAcceptedBody['machines'][number]
 }
 
 /** Returns a printer for messages. They go to standard error if the output is JSON or YAML. */
-export function linePrinter(
+export function messagePrinter(
   { terminal }: Context,
-  { output }: DataOptions,
+  { output }: OutputOptions,
 ): (line: string) => void {
   return (line) => (output === 'text' ? terminal.print(line) : terminal.printError(line));
 }
 
 /** Prints the units of the machines before the user is asked to confirm. */
-export async function showLosses(
+export async function printUnitsOfLostMachines(
   client: ApiClient,
   machines: readonly string[],
   printLine: (line: string) => void,
 ): Promise<void> {
   const units = await client.units();
   for (const id of machines) {
-    for (const line of lossLines(id, unitsOn(units, id))) printLine(line);
+    for (const line of lostMachineUnitLines(id, unitsOn(units, id))) printLine(line);
   }
 }
 

@@ -1,32 +1,32 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { CordonBody } from '@muster/protocol';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachines, machineWords, readHostnames } from '../../connection/find-machine.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { findMachines, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
-export function addCordon(program: Command, context: Context): void {
+export function addCordonCommand(program: Command, context: Context): void {
   program
     .command('cordon')
     .description('keep new units away from machines')
-    .argument('<machine...>', machineWords)
+    .argument('<machine...>', machineArgHelp)
     .option('--reason <text>', 'a reason for others to see')
-    .addOption(dataOption())
-    .action((names: string[], options: DataOptions & { reason?: string }) => {
+    .addOption(formatOption())
+    .action((names: string[], options: OutputOptions & { reason?: string }) => {
       const request = options.reason === undefined ? {} : { reason: options.reason };
       return change(context, names, options, (client, machine) => client.cordon(machine, request));
     });
 }
 
-export function addUncordon(program: Command, context: Context): void {
+export function addUncordonCommand(program: Command, context: Context): void {
   program
     .command('uncordon')
     .description('give machines new units again')
-    .argument('<machine...>', machineWords)
-    .addOption(dataOption())
-    .action((names: string[], options: DataOptions) =>
+    .argument('<machine...>', machineArgHelp)
+    .addOption(formatOption())
+    .action((names: string[], options: OutputOptions) =>
       change(context, names, options, (client, machine) => client.uncordon(machine)),
     );
 }
@@ -34,14 +34,14 @@ export function addUncordon(program: Command, context: Context): void {
 async function change(
   { connect, terminal }: Context,
   names: readonly string[],
-  { output }: DataOptions,
+  { output }: OutputOptions,
   send: (client: ApiClient, machine: string) => Promise<CordonBody>,
 ): Promise<void> {
   const client = connect();
-  const nameOf = await readHostnames(client);
+  const nameOf = await hostnameResolver(client);
   const results: CordonBody[] = [];
   for (const machine of await findMachines(client, names)) {
-    const body = await send(client, machine).catch(explainOldVersion);
+    const body = await send(client, machine).catch(throwUpgradeHint);
     results.push(body);
     if (output === 'text') terminal.print(`${nameOf(machine)} ${effectOf(body)}.`);
     if (!body.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);

@@ -2,33 +2,33 @@ import type { Command } from 'commander';
 import { firstFewSentences, groupReasons, some } from '@muster/core';
 import type { DrainBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
-import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
+import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { waitForDrain } from '../../progress/wait-for-drain.ts';
-import { printMoveNotice } from '../../units/notices.ts';
+import { printGoodFileFallbackNotice } from '../../units/notices.ts';
 
-interface Options extends DataOptions, WaitOptions {
+interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly strict?: boolean;
 }
 
-export function addDrain(program: Command, context: Context): void {
+export function addDrainCommand(program: Command, context: Context): void {
   program
     .command('drain')
     .description('move the units of a machine to others, and give it no new ones')
-    .argument('<machine>', machineWords)
+    .argument('<machine>', machineArgHelp)
     .option('--dry-run', 'only show what would become of its units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--strict', 'fail if units that are not global keep running there')
     .option('--no-block', 'do not wait for the result')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((name: string, options: Options) => drain(context, name, options));
 }
 
@@ -41,17 +41,17 @@ async function drain(
   if (strict && !block) throw new UsageError('--strict judges the result: leave out --no-block');
   const client = connect();
   const machine = await findMachine(client, name);
-  const nameOf = await readHostnames(client);
+  const nameOf = await hostnameResolver(client);
   if (dryRun) {
-    const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
+    const plan = await client.drainStatus(machine, { isForced: force }).catch(throwUpgradeHint);
     if (output !== 'text') await printData(terminal, output, plan);
     else for (const line of planLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
-  const begun = await client.drain(machine, force ? { force } : {}).catch(explainOldVersion);
+  const begun = await client.drain(machine, force ? { force } : {}).catch(throwUpgradeHint);
   if (!begun.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
-  printMoveNotice(terminal, begun);
+  printGoodFileFallbackNotice(terminal, begun);
   if (!block) {
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);
@@ -71,7 +71,7 @@ function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[
   return [
     ...drainPlanLines(plan, nameOf, hasColour),
     ...(isHeld ? ['The drain would fail: only --force stops units that are held.'] : []),
-    ...obstacleLines('drain', plan, nameOf),
+    ...drainBlockerLines('drain', plan, nameOf),
   ];
 }
 

@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { unreachable } from '@muster/client';
 import type { Command } from 'commander';
+import { unreachable } from '@muster/client';
 import type { Context } from '../../connection/context.ts';
 
 /** fleet's default socket path, which a remote fleetctl requests unless told otherwise. */
 const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;
 const musterSocket = '/run/muster/muster.sock';
 
-export function addFdForward(program: Command, { terminal, programName }: Context): void {
+export function addFdForwardCommand(program: Command, { terminal, programName }: Context): void {
   program
     .command('fd-forward')
     .description('connect standard input and output with a unix socket')

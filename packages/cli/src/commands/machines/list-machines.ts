@@ -9,10 +9,10 @@ import type {
   MachineUseBody,
 } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { collect } from '../../args/option-values.ts';
-import { assertCurrent } from '../../connection/api-errors.ts';
+import { collectValues } from '../../args/option-values.ts';
+import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { statesOf, withStates } from '../../lists/list-filters.ts';
+import { parseStateFilter, withStateOption } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
@@ -22,13 +22,17 @@ interface Options extends ListOptions, FilterOptions {
   readonly metadata?: readonly string[];
 }
 
-export function addListMachines(program: Command, context: Context): void {
-  withStates(withListOptions(program.command('list-machines'), fields), states.join(' or '))
+export function addListMachinesCommand(program: Command, context: Context): void {
+  withStateOption(withListOptions(program.command('list-machines'), fields), states.join(' or '))
     .description('list the machines of the cluster')
-    .option('--metadata <key=value>', 'only machines with this metadata; can be repeated', collect)
+    .option(
+      '--metadata <key=value>',
+      'only machines with this metadata; can be repeated',
+      collectValues,
+    )
     .action(async (options: Options) => {
       const shown = chooseColumns(columnsFor(options), options, context.programName);
-      const wanted = statesOf(options, states);
+      const wanted = parseStateFilter(options, states);
       const metadata = readPairs(options.metadata ?? []);
       const client = context.connect();
       const all = await client.allMachines();
@@ -48,7 +52,7 @@ export function addListMachines(program: Command, context: Context): void {
           : ['absent'];
       const columns = withState(columnsFor(options, usage), chosen, shownStates);
       await printList(context, columns, options, chosen);
-      assertCurrent(context);
+      assertNotStale(context);
     });
 }
 

@@ -1,41 +1,41 @@
-import type { ForgottenBody, MachineBody } from '@muster/protocol';
 import type { Command } from 'commander';
+import type { ForgottenBody, MachineBody } from '@muster/protocol';
+import { OperationError } from '../../args/errors.ts';
+import type { Context } from '../../connection/context.ts';
+import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import type { Context } from '../../connection/context.ts';
-import { OperationError } from '../../args/errors.ts';
-import { findAbsent, machineWords } from '../../connection/find-machine.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { showLosses, linePrinter } from './brake.ts';
-import { foldNames } from '../../output/fold-names.ts';
+import { foldInstanceNames } from '../../output/fold-names.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { messagePrinter, printUnitsOfLostMachines } from './brake.ts';
 
-type Options = ConfirmOptions & DataOptions;
+type Options = ConfirmOptions & OutputOptions;
 
-export function addMachine(program: Command, context: Context): void {
+export function addMachineCommand(program: Command, context: Context): void {
   const machine = program.command('machine').description('manage the records of machines');
   machine
     .command('forget')
     .description('remove the records, certificates and votes of machines that are absent for good')
-    .argument('<machine...>', machineWords)
+    .argument('<machine...>', machineArgHelp)
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((names: string[], options: Options) => forget(context, names, options));
 }
 
 async function forget(context: Context, names: readonly string[], options: Options): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
-  const machines = await findAbsent(client, names);
+  const machines = await findAbsentMachines(client, names);
   const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const present = all.machines.find(({ id }) => machines.includes(id));
   if (present !== undefined) throw new OperationError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
-  await showLosses(client, known, linePrinter(context, options));
+  await printUnitsOfLostMachines(client, known, messagePrinter(context, options));
   const sticky = homes.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
   if (sticky.length > 0) {
-    const line = `These units have their data there, and will begin empty elsewhere: ${foldNames(sticky).join(', ')}`;
-    linePrinter(context, options)(line);
+    const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
+    messagePrinter(context, options)(line);
   }
   await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
   const results: ForgottenBody[] = [];

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
 import { UsageError } from '../../args/errors.ts';
+import type { Context } from '../../connection/context.ts';
 import { findMachine } from '../../connection/find-machine.ts';
 import { machineLabel } from '../../output/machine-label.ts';
 
-export function addMetadata(program: Command, context: Context): void {
+export function addMetadataCommand(program: Command, context: Context): void {
   const metadata = program
     .command('metadata')
     .description('set or remove metadata of a machine; changes last through reboots');

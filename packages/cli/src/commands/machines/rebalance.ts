@@ -3,20 +3,20 @@ import type { RebalancePlanBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
-import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { moveLines } from '../../output/rebalance-lines.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
+import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { moveTableLines } from '../../output/rebalance-lines.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { waitForRebalance } from '../../progress/wait-for-rebalance.ts';
 
-interface Options extends DataOptions, WaitOptions {
+interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly max?: number;
   readonly atOnce: number;
 }
 
-export function addRebalance(program: Command, context: Context): void {
+export function addRebalanceCommand(program: Command, context: Context): void {
   const rebalance = program
     .command('rebalance')
     .description('move running units to machines that suit them better');
@@ -27,13 +27,13 @@ export function addRebalance(program: Command, context: Context): void {
     .option('--max <n>', 'make at most n moves', parseCount)
     .option('--at-once <n>', 'make up to n moves at the same time', parseCount, 1)
     .option('--no-block', 'do not wait for the moves')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((options: Options) => run(context, options));
   rebalance
     .command('stop')
     .description('begin no more moves')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
       const body = await context.connect().stopRebalance();
       if (output !== 'text') return printData(context.terminal, output, body);
       context.terminal.print(stopped[body.result]);
@@ -52,7 +52,7 @@ async function run(context: Context, options: Options): Promise<void> {
   if (max === 0 || atOnce === 0) throw new UsageError('--max and --at-once must be 1 or more');
   const client = context.connect();
   const plan = await client.rebalancePlan();
-  const machineOf = machineLabels(await client.machines(), false);
+  const machineOf = machineLabeler(await client.machines(), false);
   const printLine = (line: string): void => {
     if (output === 'text') terminal.print(line);
   };
@@ -85,7 +85,7 @@ async function run(context: Context, options: Options): Promise<void> {
   function planLines({ moves }: RebalancePlanBody, all: number): string[] {
     const more = all - moves.length;
     return [
-      ...moveLines(moves, { machineOf, hasColour: terminal.hasColour }),
+      ...moveTableLines(moves, { machineOf, hasColour: terminal.hasColour }),
       ...(more === 0 ? [] : [`${more} more would be moved without --max.`]),
     ];
   }

@@ -2,18 +2,18 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { DrainBody, RebootBegunBody } from '@muster/protocol';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachines, machineWords } from '../../connection/find-machine.ts';
-import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { findMachines, machineArgHelp } from '../../connection/find-machine.ts';
+import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
-import { hostnamesOf } from '../../updates/update-lines.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { hostnameLookup } from '../../updates/update-lines.ts';
 import { waitForReboots } from '../../updates/wait-for-reboots.ts';
 
-interface Options extends DataOptions, WaitOptions {
+interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
 }
@@ -23,18 +23,18 @@ interface Request extends Options {
   readonly nameOf: (id: string) => string;
 }
 
-export function addReboot(program: Command, { connect, terminal }: Context): void {
+export function addRebootCommand(program: Command, { connect, terminal }: Context): void {
   program
     .command('reboot')
     .description('drain, reboot and check machines, one after the other')
-    .argument('<machine...>', machineWords)
+    .argument('<machine...>', machineArgHelp)
     .option('--dry-run', 'only show what would become of their units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action(async (names: string[], options: Options) => {
       const client = connect();
-      const nameOf = hostnamesOf(await client.updates().catch(explainOldVersion));
+      const nameOf = hostnameLookup(await client.updates().catch(throwUpgradeHint));
       const machines = [...new Set(await findMachines(client, names))];
       const request = { ...options, machines, nameOf };
       await (options.dryRun === true ? showPlans : reboot)(client, terminal, request);
@@ -83,7 +83,7 @@ async function showPlans(client: ApiClient, terminal: Terminal, request: Request
     return [
       `${nameOf(plan.machine)}:`,
       ...drainPlanLines({ ...plan, units }, nameOf, terminal.hasColour),
-      ...obstacleLines('reboot', plan, nameOf),
+      ...drainBlockerLines('reboot', plan, nameOf),
     ].join('\n');
   });
   const note =

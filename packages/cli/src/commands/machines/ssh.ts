@@ -6,7 +6,7 @@ import { OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
 import { runSsh } from '../../connection/run-ssh.ts';
-import { loginArguments, parsePort } from '../../connection/ssh-arguments.ts';
+import { parsePort, sshLoginArguments } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { shortId } from '../../output/machine-label.ts';
@@ -19,7 +19,7 @@ interface Options {
   readonly sshPort?: number;
 }
 
-export function addSsh(program: Command, context: Context): void {
+export function addSshCommand(program: Command, context: Context): void {
   program
     .command('ssh')
     .description('log in to a machine, or to the one that has a unit, with ssh(1)')
@@ -45,7 +45,7 @@ export function addSsh(program: Command, context: Context): void {
           ],
           command: remote,
         };
-        const args = loginArguments(command.optsWithGlobals<SshOptions>(), login);
+        const args = sshLoginArguments(command.optsWithGlobals<SshOptions>(), login);
         process.exitCode = await runSsh(args);
       },
     );
@@ -74,10 +74,10 @@ async function findTarget(client: ApiClient, sshTarget: SshTarget): Promise<Mach
   ]);
   const { text, as } = sshTarget;
   if (as === 'unit' || unit !== null || machines.some((each) => matchesMachine(each, text))) {
-    return chooseMachine(sshTarget, machines, unit);
+    return chooseSshMachine(sshTarget, machines, unit);
   }
   const named = await machinesNamed(client, text);
-  if (named.length === 0) return chooseMachine(sshTarget, machines, null);
+  if (named.length === 0) return chooseSshMachine(sshTarget, machines, null);
   const id = await findMachine(client, text);
   const machine = machines.find((each) => each.id === id);
   if (machine !== undefined) return machine;
@@ -105,7 +105,7 @@ function addressOf({ id, address, hostname }: MachineBody): string {
 }
 
 /** The ssh target from the command line. With `either`, the text may name a machine or a unit. */
-export interface SshTarget {
+interface SshTarget {
   readonly text: string;
   readonly as: 'machine' | 'unit' | 'either';
 }
@@ -115,7 +115,7 @@ export interface SshTarget {
  * @param unit - the unit with the name of the target; null if there is none
  * @throws {OperationError} if no machine or more than one matches
  */
-export function chooseMachine(
+function chooseSshMachine(
   { text, as }: SshTarget,
   machines: readonly MachineBody[],
   unit: Pick<UnitBody, 'name' | 'machines' | 'isGlobal'> | null,

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { GroupPatch } from '@muster/protocol';
-import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { readSettings } from '../../updates/group-settings.ts';
-import { settingsLines, updateLines } from '../../updates/update-lines.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { parseUpdateSettings } from '../../updates/group-settings.ts';
+import { updateSettingsLines, updateStatusLines } from '../../updates/update-lines.ts';
 
 const switches = [
   [
@@ -17,49 +17,51 @@ const switches = [
   ['off', 'turn automatic reboots off, and remove their settings', null],
 ] as const;
 
-export function addUpdates(program: Command, context: Context): void {
+export function addUpdatesCommand(program: Command, context: Context): void {
   const updates = program
     .command('updates')
     .description('show or set how machines are rebooted for OS updates');
   updates
     .command('show', { isDefault: true })
     .description('show which machines need a reboot, and what they wait for')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async ({ output }: OutputOptions) => {
       const { terminal, connect } = context;
-      const body = await connect().updates().catch(explainOldVersion);
+      const body = await connect().updates().catch(throwUpgradeHint);
       if (output !== 'text') await printData(terminal, output, body);
-      else terminal.print(updateLines(body, Date.now(), terminal.hasColour).join('\n'));
-      assertCurrent(context);
+      else terminal.print(updateStatusLines(body, Date.now(), terminal.hasColour).join('\n'));
+      assertNotStale(context);
     });
   updates
     .command('set')
     .description('turn automatic reboots on, or change their settings')
     .usage('[options] [group] <key=value...>')
     .argument('<key=value...>', 'slots=, zone=, window= or settle=; a group may come before them')
-    .addOption(dataOption())
-    .action((words: string[], options: DataOptions) =>
-      change(context, options, readSettings(words)),
+    .addOption(formatOption())
+    .action((words: string[], options: OutputOptions) =>
+      change(context, options, parseUpdateSettings(words)),
     );
   for (const [verb, description, patch] of switches) {
     updates
       .command(verb)
       .description(description)
       .argument('[group]', 'the machines with this value of the metadata update-group', 'default')
-      .addOption(dataOption())
-      .action((group: string, options: DataOptions) => change(context, options, { group, patch }));
+      .addOption(formatOption())
+      .action((group: string, options: OutputOptions) =>
+        change(context, options, { group, patch }),
+      );
   }
 }
 
 async function change(
   { connect, terminal }: Context,
-  { output }: DataOptions,
+  { output }: OutputOptions,
   { group, patch }: { readonly group: string; readonly patch: GroupPatch | null },
 ): Promise<void> {
   const client = connect();
-  const body = await client.setUpdates(group, patch).catch(explainOldVersion);
+  const body = await client.setUpdates(group, patch).catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, body);
-  else terminal.print(settingsLines(group, body.group).join('\n'));
+  else terminal.print(updateSettingsLines(group, body.group).join('\n'));
   const { groups, machines } = await client.updates(body.revision);
   const running = groups.filter(({ paused }) => paused === null).map(({ name }) => name);
   if (patch === null || patch.isPaused === true) {

@@ -6,17 +6,17 @@ import type { PortSpan } from '@muster/core/confinement';
 import type { LimitsBody, LimitsRequest } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
-import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
 import { printable } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
 type Row = LimitsBody['limits'][number];
 
-interface SetOptions extends DataOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
+interface SetOptions extends OutputOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
   readonly memory?: number;
   readonly cpus?: number;
 }
@@ -39,16 +39,16 @@ const columns: Columns<Row> = {
   nameOf: ({ project }) => project,
 };
 
-export function addLimits(program: Command, context: Context): void {
+export function addLimitsCommand(program: Command, context: Context): void {
   const { terminal, connect } = context;
   const limits = program.command('limits').description('show or set the limits of projects');
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
     .description('list the confined projects, and what they use')
     .action(async (options: ListOptions) => {
-      const body = await connect().limits().catch(explainOldVersion);
+      const body = await connect().limits().catch(throwUpgradeHint);
       await printList(context, columns, options, body.limits);
       warn(context, machineWarnings(body.limits));
-      assertCurrent(context);
+      assertNotStale(context);
     });
   limits
     .command('set')
@@ -62,15 +62,15 @@ export function addLimits(program: Command, context: Context): void {
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
     .option('--deny-addresses <list>', 'what it cannot reach (at first: cloud metadata)', addWords)
     .option('--force', 'accept --machines that stops running units')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((project: string, options: SetOptions) => set(context, project, options));
   limits
     .command('remove')
     .description('remove the limits of a project without units and deployers')
     .argument('<project>', 'its name')
-    .addOption(dataOption())
-    .action(async (project: string, { output }: DataOptions) => {
-      const body = await connect().removeLimits(project).catch(explainOldVersion);
+    .addOption(formatOption())
+    .action(async (project: string, { output }: OutputOptions) => {
+      const body = await connect().removeLimits(project).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`Project ${project} has no limits any more.`);
       else await printData(terminal, output, body);
     });
@@ -93,7 +93,7 @@ async function set(context: Context, project: string, options: SetOptions): Prom
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
   const body = await connect()
     .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
-    .catch(explainOldVersion);
+    .catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, body);
   else terminal.print(`Project ${project} is confined. Its names begin with ${prefixOf(project)}.`);
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);

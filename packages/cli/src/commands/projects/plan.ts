@@ -1,42 +1,45 @@
 import type { Command } from 'commander';
-import { exitStatus, OperationError, UnitStatusError } from '../../args/errors.ts';
+import { exitStatus, ExitStatusError, OperationError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { printable } from '../../output/plain-text.ts';
 import { printData } from '../../output/print-data.ts';
-import { directoryChange } from '../../projects/directory-change.ts';
-import { stuckText } from '../../projects/failed-runs.ts';
-import { fetchPlan, printPlan, printRefusals } from '../../projects/plan-project.ts';
-import { withDirectories, withPlanOptions } from '../../projects/project-options.ts';
+import { stuckMessage } from '../../projects/failure-logs.ts';
+import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
+import { readProjectChange } from '../../projects/project-change.ts';
+import { withDirectoryArguments, withPlanOptions } from '../../projects/project-options.ts';
 import type { PlanOptions } from '../../projects/project-options.ts';
 
 interface Options extends PlanOptions {
   readonly exitCode?: boolean;
 }
 
-export function addPlan(program: Command, context: Context): void {
+export function addPlanCommand(program: Command, context: Context): void {
   const { terminal, programName } = context;
-  withPlanOptions(withDirectories(program.command('plan')))
+  withPlanOptions(withDirectoryArguments(program.command('plan')))
     .description('show what apply would change')
     .option('--exit-code', 'end with status 4 if there is something to do, or the rollout is stuck')
     .action(async (directories: string[], options: Options) => {
-      const change = await directoryChange(context, directories, options);
+      const change = await readProjectChange(context, directories, options);
       const client = context.connect();
       const planned = await fetchPlan(terminal, client, change, options);
       const { refusals, hasChanges, base, revision } = planned.plan;
       if (options.output === 'text') printPlan(terminal, planned, options);
       else await printData(terminal, options.output, planned.plan);
-      printRefusals(terminal, planned);
+      printPlanRefusals(terminal, planned);
       if (refusals.length > 0) throw new OperationError('an apply would be refused');
       // Even without changes the rollout may be stuck, with its units rolled back, so check it.
       const rollout =
         hasChanges || base === 0 ? null : await client.rollout(change.project, revision);
       const isStuck = rollout?.state === 'stuck';
       if (isStuck) {
-        const text = withMachineLabels(stuckText(rollout, programName, false), planned.machineOf);
+        const text = withMachineLabels(
+          stuckMessage(rollout, programName, false),
+          planned.machineOf,
+        );
         terminal.printError(printable(`warning: ${text}`));
       }
       if ((hasChanges || isStuck) && options.exitCode === true)
-        throw new UnitStatusError(exitStatus.hasChanges);
+        throw new ExitStatusError(exitStatus.hasChanges);
     });
 }

@@ -3,18 +3,18 @@ import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
 import type { RestoreBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { machineSocket } from '../../connection/endpoint-option.ts';
+import { localApiSocket } from '../../connection/endpoint-option.ts';
 import type { EndpointOptions } from '../../connection/endpoint-option.ts';
 import { selectedCluster } from '../../connection/logins.ts';
 import { runSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
-import { dataOption } from '../../output/print-data.ts';
+import { formatOption } from '../../output/print-data.ts';
 import { acceptRestore } from '../../servers/accept-restore.ts';
-import type { AcceptOptions } from '../../servers/accept-restore.ts';
+import type { AcceptRestoreOptions } from '../../servers/accept-restore.ts';
 
-export function addAccept(program: Command, context: Context): void {
+export function addAcceptCommand(program: Command, context: Context): void {
   program
     .command('accept')
     .description('let the cluster go on after a restore, and list the units that it keeps')
@@ -23,12 +23,12 @@ export function addAccept(program: Command, context: Context): void {
     .option('--replace', 'let the backup win over kept units')
     .addOption(new Option('--dry-run', 'only say what would happen').conflicts('save'))
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((units: string[], _: unknown, command: Command) => accept(context, units, command));
 }
 
 async function accept(context: Context, units: readonly string[], command: Command): Promise<void> {
-  const options = { ...command.optsWithGlobals<AcceptOptions & EndpointOptions>(), units };
+  const options = { ...command.optsWithGlobals<AcceptRestoreOptions & EndpointOptions>(), units };
   const { save, replace, dryRun = false, output } = options;
   if (save === '') throw new UsageError('--save needs the name of a directory');
   if (units.length > 0 && replace === undefined)
@@ -41,7 +41,7 @@ async function accept(context: Context, units: readonly string[], command: Comma
     const isStopped = error instanceof UnreachableError && process.getuid?.() === 0;
     const isPlain = save === undefined && replace === undefined && output === 'text';
     if (!(isUntrusted || isStopped) || !isPlain || !asksThisMachine(context, options))
-      return explainOldVersion(error);
+      return throwUpgradeHint(error);
     return runSetup(context, command, { verb: 'accept', isDryRun: dryRun });
   }
   return acceptRestore(context, body, options);
@@ -53,6 +53,6 @@ function asksThisMachine(
   { endpoint, tunnel, cluster }: EndpointOptions,
 ): boolean {
   if (tunnel !== undefined || cluster !== undefined) return false;
-  if (endpoint !== undefined) return endpoint === machineSocket();
-  return machineSocket() !== null || selectedCluster(environment) === null;
+  if (endpoint !== undefined) return endpoint === localApiSocket();
+  return localApiSocket() !== null || selectedCluster(environment) === null;
 }

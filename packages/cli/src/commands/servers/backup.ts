@@ -1,17 +1,21 @@
 import type { Command } from 'commander';
-import { collect } from '../../args/option-values.ts';
-import type { SaveOptions } from '../../backups/save-backup.ts';
+import { collectValues } from '../../args/option-values.ts';
+import type { BackupOptions } from '../../backups/save-backup.ts';
 import type { Context } from '../../connection/context.ts';
 
-export function addBackup(program: Command, context: Context): void {
+export function addBackupCommand(program: Command, context: Context): void {
   program
     .command('backup')
     .description('save all data of the cluster to one file')
     .argument('<file>', 'the file to write')
-    .option('--recipient <key>', 'encrypt for this public key of age; can be repeated', collect)
+    .option(
+      '--recipient <key>',
+      'encrypt for this public key of age; can be repeated',
+      collectValues,
+    )
     .option('--without-files', 'leave out the files that travel with units')
     .option('--force', 'replace the file if it exists')
-    .action(async (file: string, options: SaveOptions) => {
+    .action(async (file: string, options: BackupOptions) => {
       // Loaded on demand, because the help loads all verbs and does not need the backup code.
       const { saveBackup } = await import('../../backups/save-backup.ts');
       await saveBackup(context, file, options);

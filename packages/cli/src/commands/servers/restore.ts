@@ -13,7 +13,7 @@ interface Options {
 
 const addressHelp = 'the address at which other machines reach this one';
 
-export function addRestore(program: Command, context: Context): void {
+export function addRestoreCommand(program: Command, context: Context): void {
   program
     .command('restore')
     .description('make this machine the only server, with the data of a backup')
@@ -38,7 +38,7 @@ export function addRestore(program: Command, context: Context): void {
     );
 }
 
-export function addRecover(program: Command, context: Context): void {
+export function addRecoverCommand(program: Command, context: Context): void {
   program
     .command('recover')
     .description('make this server the only one, with its own data')

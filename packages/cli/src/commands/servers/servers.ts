@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
 import { maintainServers } from '../../servers/maintain-servers.ts';
-import { closingLines, serverColumns } from '../../servers/server-table.ts';
+import { serverColumns, serverTableNotes } from '../../servers/server-table.ts';
 
-export function addServers(program: Command, context: Context): void {
+export function addServersCommand(program: Command, context: Context): void {
   const servers = program.command('servers').description('show the servers and their etcd');
   const list = servers
     .command('list', { isDefault: true })
@@ -26,9 +26,9 @@ export function addServers(program: Command, context: Context): void {
 }
 
 async function listServers(context: Context, options: ListOptions): Promise<void> {
-  const body = await context.connect().servers().catch(explainOldVersion);
+  const body = await context.connect().servers().catch(throwUpgradeHint);
   const columns = serverColumns(body, { now: Date.now(), isFull: options.full === true });
   await printList(context, columns, options, body.servers);
   const isTable = options.output === 'table' || options.output === 'wide';
-  if (isTable && options.legend) context.terminal.print(closingLines(body).join('\n'));
+  if (isTable && options.legend) context.terminal.print(serverTableNotes(body).join('\n'));
 }

@@ -3,7 +3,7 @@ import type { Context } from '../../connection/context.ts';
 import { runSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
-export function addSetAddress(program: Command, context: Context): void {
+export function addSetAddressCommand(program: Command, context: Context): void {
   program
     .command('set-address')
     .description('tell the cluster that this server has another IP address')

@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
 import { OperationError } from '../../args/errors.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import type { Context } from '../../connection/context.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
-export function addCat(program: Command, { connect, terminal }: Context): void {
+export function addCatCommand(program: Command, { connect, terminal }: Context): void {
   program
     .command('cat')
     .description('print the unit file that the cluster has')
     .argument('<unit>', 'name of a unit')
-    .addOption(dataOption())
-    .action(async (argument: string, { output }: DataOptions) => {
+    .addOption(formatOption())
+    .action(async (argument: string, { output }: OutputOptions) => {
       const name = unitNameOf(argument);
       const unit = await connect().unit(name);
       if (unit === null) throw new OperationError(`Unit ${name} not found`);

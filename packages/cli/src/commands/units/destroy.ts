@@ -1,32 +1,37 @@
 import type { Command } from 'commander';
-import { failureAfterReasons, UsageError } from '../../args/errors.ts';
-import { parseProject } from '../../args/option-values.ts';
+import { alreadyReportedError, UsageError } from '../../args/errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
 import { isPattern } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { nameList } from '../../output/fold-names.ts';
-import { openReporter, waitLimitMs, withBlockOptions } from '../../progress/change-options.ts';
-import type { BlockOptions } from '../../progress/change-options.ts';
+import { shortNameList } from '../../output/fold-names.ts';
+import { openReporter, waitTimeoutMs, withUnitWaitOptions } from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { applyProject } from '../../projects/apply-project.ts';
-import { withoutFiles } from '../../projects/located-plan.ts';
-import { chooseUnits, heldNotice, reportConflicts, sortUnits } from '../../units/change-units.ts';
-import { printDataNotice } from '../../units/data-notice.ts';
-import { printProjectNotice } from '../../units/notices.ts';
+import { nullLocator } from '../../projects/located-plan.ts';
+import {
+  resolveUnitArguments,
+  restoreHoldNotice,
+  splitWaitedAndTriggered,
+  throwOnConflicts,
+} from '../../units/change-units.ts';
+import { printLeftoverDataNotice } from '../../units/data-notice.ts';
+import { printManualChangeNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface Options extends BlockOptions, ConfirmOptions {
+interface Options extends UnitWaitOptions, ConfirmOptions {
   readonly project?: string;
 }
 
-export function addDestroy(program: Command, context: Context): void {
-  withBlockOptions(program.command('destroy'))
+export function addDestroyCommand(program: Command, context: Context): void {
+  withUnitWaitOptions(program.command('destroy'))
     .description('stop units and remove them from the cluster')
     .argument('[unit...]', 'names or patterns of units')
     .option(
       '--project <name>',
       'destroy all units of this project and its history; asks first',
-      parseProject,
+      parseProjectName,
     )
     .addOption(yesOption())
     .action((args: string[], options: Options) => {
@@ -42,9 +47,9 @@ export function addDestroy(program: Command, context: Context): void {
 function destroyProject(context: Context, project: string, options: Options): Promise<void> {
   const { output } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
-  const limitMs = waitLimitMs(options);
+  const limitMs = waitTimeoutMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
-  const change = { project, request: { destroy: true }, locator: withoutFiles };
+  const change = { project, request: { destroy: true }, locator: nullLocator };
   return applyProject(context, change, { ...options, ...limit, output });
 }
 
@@ -55,34 +60,34 @@ async function destroyUnits(
 ): Promise<void> {
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const { units, problems } = await chooseUnits(context, reporter, args);
+  const { units, problems } = await resolveUnitArguments(context, reporter, args);
   const names = units.map(({ name }) => name);
   // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
   if (context.terminal.canPrompt && units.length > 1 && args.some(isPattern))
-    await confirm(context.terminal, options, `Destroy ${nameList(names)}?`);
+    await confirm(context.terminal, options, `Destroy ${shortNameList(names)}?`);
   const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
   const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
-  printProjectNotice(context, results);
+  printManualChangeNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
   if (sticky.length > 0) {
     // The units are destroyed by now, so a failed read must not end the command.
-    printDataNotice(context, await client.homes().catch(() => null), sticky);
+    printLeftoverDataNotice(context, await client.homes().catch(() => null), sticky);
   }
-  const { waited, triggered } = sortUnits(
+  const { waited, triggered } = splitWaitedAndTriggered(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
     context.programName,
     () => options.block && !isHeld,
   );
   for (const unit of triggered) reporter.triggered(unit, 'destroy');
-  if (isHeld) context.terminal.printError(heldNotice);
+  if (isHeld) context.terminal.printError(restoreHoldNotice);
   await waitForUnits(
     { client, terminal: context.terminal, reporter },
-    { units: waited, until: 'absent', afterRevision: revision, limitMs: waitLimitMs(options) },
+    { units: waited, until: 'absent', afterRevision: revision, limitMs: waitTimeoutMs(options) },
   );
-  reportConflicts(results);
+  throwOnConflicts(results);
   if (problems > 0) {
-    throw failureAfterReasons(
+    throw alreadyReportedError(
       context.programName,
       `${problems} of the arguments could not be done`,
     );

@@ -3,26 +3,26 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ExplanationBody } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
 import type { Context } from '../../connection/context.ts';
 import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
-import { machineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { machineLabeler } from '../../output/machine-label.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { matchUnits } from '../../units/select-units.ts';
 
-interface Options extends DataOptions {
+interface Options extends OutputOptions {
   readonly full?: boolean;
 }
 
-export function addExplain(program: Command, context: Context): void {
+export function addExplainCommand(program: Command, context: Context): void {
   program
     .command('explain')
     .description('say why units are where they are, or why no machine takes them')
     .argument('<unit...>', 'names or patterns of units')
     .option('-l, --full', 'show a line for each machine, with its whole id')
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action(async (args: string[], options: Options) => {
       const { found, problems } = await explainAll(context.connect(), args);
       await print(context, found, options);
@@ -57,7 +57,7 @@ async function namesOf(
   problems: string[],
 ): Promise<ReadonlySet<string>> {
   const names = new Set<string>();
-  const words = args.flatMap(expandRanges);
+  const words = args.flatMap(expandBraces);
   const units = words.some(isPattern) ? await client.units() : [];
   for (const word of words) {
     if (!isPattern(word)) {
@@ -78,7 +78,7 @@ async function print(
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, explanations);
   if (explanations.length === 0) return;
-  const machineOf = machineLabels(await connect().machines(), full);
+  const machineOf = machineLabeler(await connect().machines(), full);
   const { hasColour } = terminal;
   const texts = explanations.map((each) =>
     explanationLines(each, { machineOf, full, hasColour }).join('\n'),

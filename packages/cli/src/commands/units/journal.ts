@@ -3,13 +3,13 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
 import { InterruptedError, OperationError, UsageError } from '../../args/errors.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
 import { parseCount } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
 import { isPattern, unitNameOf } from '../../directory/file-names.ts';
-import { mergedFormats } from '../../output/journal-lines.ts';
+import { mergedJournalFormats } from '../../output/journal-lines.ts';
 import { formatTable } from '../../output/table.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 import { showMergedJournal } from '../../units/merged-journal.ts';
@@ -25,7 +25,7 @@ type Query = JournalOptions & { readonly lines: number | null };
 /** The default number of lines without --grep. */
 const fewLines = 10;
 
-export function addJournal(program: Command, context: Context): void {
+export function addJournalCommand(program: Command, context: Context): void {
   const isFleet = context.programName === 'fleetctl';
   const command = program
     .command('journal')
@@ -46,10 +46,10 @@ export function addJournal(program: Command, context: Context): void {
     .option('-o, --output <format>', 'output format, as in journalctl(1)', parseFormat, 'short')
     .option(
       '--machine <machine>',
-      `ask this machine, even if another one has the unit: ${machineWords}`,
+      `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
     .action((args: string | string[], options: Options) =>
-      showJournal(context, typeof args === 'string' ? [args] : args.flatMap(expandRanges), options),
+      showJournal(context, typeof args === 'string' ? [args] : args.flatMap(expandBraces), options),
     );
   if (isFleet) return;
   command
@@ -86,9 +86,9 @@ async function showMerged(
   selection: { readonly units: readonly string[]; readonly project?: string },
   { output: format = 'short', ...query }: Query,
 ): Promise<Error | null> {
-  if (!mergedFormats.includes(format)) {
+  if (!mergedJournalFormats.includes(format)) {
     return new UsageError(
-      `a merged journal has no format ${format}; use one of ${mergedFormats.join(', ')}`,
+      `a merged journal has no format ${format}; use one of ${mergedJournalFormats.join(', ')}`,
     );
   }
   const request = { ...selection, ...query };

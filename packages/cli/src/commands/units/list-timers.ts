@@ -1,21 +1,21 @@
 import type { Command } from 'commander';
 import type { TimersBody } from '@muster/protocol';
-import { assertCurrent, explainOldVersion } from '../../connection/api-errors.ts';
+import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
 import { machineLabel } from '../../output/machine-label.ts';
-import { ageText, localMinute } from '../../output/time-text.ts';
+import { ageText, formatLocalDateTime } from '../../output/time-text.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
 type Row = TimersBody['timers'][number];
 
-export function addListTimers(program: Command, context: Context): void {
+export function addListTimersCommand(program: Command, context: Context): void {
   withListOptions(program.command('list-timers'), columns(false, 0).wide)
     .description('list timers with their next and last runs')
     .argument('[unit...]', 'only these timers, or the timers of these services')
     .action(async (units: string[], options: ListOptions) => {
-      const { timers } = await context.connect().timers().catch(explainOldVersion);
+      const { timers } = await context.connect().timers().catch(throwUpgradeHint);
       const chosen = new Set([
         ...filterByUnit(units, timers, ({ unit }) => unit),
         ...filterByUnit(units, timers, ({ unit }) => unit.replace(/timer$/, 'service')),
@@ -23,7 +23,7 @@ export function addListTimers(program: Command, context: Context): void {
       ]);
       const rows = timers.filter((row) => chosen.has(row));
       await printList(context, columns(options.full === true, Date.now()), options, rows);
-      assertCurrent(context);
+      assertNotStale(context);
     });
 }
 
@@ -39,8 +39,8 @@ function columns(isFull: boolean, now: number): Columns<Row> {
       result: ({ run }) =>
         run?.failure == null ? (run?.result ?? '-') : { text: run.failure, colour: 'red' },
       activates: ({ activates }) => activates ?? '-',
-      'next-at': ({ next }) => (next === null ? '-' : localMinute(next)),
-      'last-at': ({ last }) => (last === null ? '-' : localMinute(last)),
+      'next-at': ({ next }) => (next === null ? '-' : formatLocalDateTime(next)),
+      'last-at': ({ last }) => (last === null ? '-' : formatLocalDateTime(last)),
       'ran-on': ({ run }) => label(run?.machine ?? null),
     },
     normal,

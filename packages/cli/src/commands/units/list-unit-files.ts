@@ -1,16 +1,20 @@
 import type { Command } from 'commander';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
-import { assertCurrent } from '../../connection/api-errors.ts';
+import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { machinesFor, statesOf, withUnitFilters } from '../../lists/list-filters.ts';
+import {
+  fetchMachinesForList,
+  parseStateFilter,
+  withUnitFilters,
+} from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { machineLabels } from '../../output/machine-label.ts';
+import { machineLabeler } from '../../output/machine-label.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
-export function addListUnitFiles(program: Command, context: Context): void {
+export function addListUnitFilesCommand(program: Command, context: Context): void {
   withUnitFilters(
     withListOptions(program.command('list-unit-files'), fields),
     'desired or current state',
@@ -26,20 +30,20 @@ export function addListUnitFiles(program: Command, context: Context): void {
           'WARNING: The "tmachine" field is deprecated. Use "target" instead',
         );
       }
-      const states = statesOf(options, desiredStates);
+      const states = parseStateFilter(options, desiredStates);
       const client = context.connect();
       const showsMachines = shown.some((name) => name === 'target' || name === 'tmachine');
       const [units, { machines, chosenIds }] = await Promise.all([
         client.units(),
-        machinesFor(client, showsMachines, options),
+        fetchMachinesForList(client, showsMachines, options),
       ]);
-      const machineOf = machineLabels(machines, options.full === true);
+      const machineOf = machineLabeler(machines, options.full === true);
       const columns = columnsFor(machineOf, options, isFleetctl);
       const chosen = filterByUnit(args, units, ({ name }) => name).filter(
         (unit) => isIn(unit, states) && isOn(unit, chosenIds),
       );
       await printList(context, columns, options, chosen);
-      assertCurrent(context);
+      assertNotStale(context);
     });
 }
 

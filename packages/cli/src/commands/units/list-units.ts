@@ -1,19 +1,21 @@
 import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/api-errors.ts';
+import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { groupFields, groupList } from '../../lists/group-list.ts';
+import { unitGroupColumnNames, unitGroupListSpec } from '../../lists/group-list.ts';
 import { withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
-import { unitFields, unitList } from '../../lists/unit-list.ts';
-import type { ListOfStates, UnitListOptions } from '../../lists/unit-list.ts';
+import { unitColumnNames, unitListSpec } from '../../lists/unit-list.ts';
+import type { UnitListOptions, UnitListSpec } from '../../lists/unit-list.ts';
 
 interface Options extends UnitListOptions {
   readonly group?: boolean;
 }
 
-export function addListUnits(program: Command, context: Context): void {
+export function addListUnitsCommand(program: Command, context: Context): void {
   withUnitFilters(
-    withListOptions(program.command('list-units'), [...new Set([...unitFields, ...groupFields])]),
+    withListOptions(program.command('list-units'), [
+      ...new Set([...unitColumnNames, ...unitGroupColumnNames]),
+    ]),
     'load, active or sub state, unhealthy, kept or pending',
   )
     .description('list running, failed and pending units')
@@ -22,21 +24,22 @@ export function addListUnits(program: Command, context: Context): void {
     .option('-g, --group', 'count the instances of each template in one line')
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
     .action((args: string[], options: Options) => {
-      if (options.group === true) return show(groupList(context, args, options), context, options);
-      return show(unitList(context, args, options), context, options);
+      if (options.group === true)
+        return show(unitGroupListSpec(context, args, options), context, options);
+      return show(unitListSpec(context, args, options), context, options);
     });
 }
 
-async function show<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {
+async function show<T>(list: UnitListSpec<T>, context: Context, options: Options): Promise<void> {
   const client = context.connect();
   if (options.watch === true) return watch(list, context, options);
   const [states, others] = await Promise.all([client.statesAfter(0), list.others(client)]);
   const { columns, items } = list.select(states, others);
   await printList(context, columns, options, items);
-  assertCurrent(context);
+  assertNotStale(context);
 }
 
-async function watch<T>(list: ListOfStates<T>, context: Context, options: Options): Promise<void> {
+async function watch<T>(list: UnitListSpec<T>, context: Context, options: Options): Promise<void> {
   // The watch code is loaded on demand, because few calls need it.
   const { watchList } = await import('../../lists/watch-list.ts');
   const client = context.connect();

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
-import { withBlockOptions } from '../../progress/change-options.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import { launchUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
 
-export function addLoad(program: Command, context: Context): void {
-  withBlockOptions(program.command('load'))
+export function addLoadCommand(program: Command, context: Context): void {
+  withUnitWaitOptions(program.command('load'))
     .description('give units to machines without starting them')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')

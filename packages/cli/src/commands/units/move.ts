@@ -2,33 +2,33 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/api-errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
+import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { printable } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { openReporter, waitLimitMs } from '../../progress/change-options.ts';
-import { followToEnd } from '../../progress/follow.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
-import { printMoveNotice } from '../../units/notices.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { openReporter, waitTimeoutMs } from '../../progress/change-options.ts';
+import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { printGoodFileFallbackNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-type Options = DataOptions & ConfirmOptions & WaitOptions;
+type Options = OutputOptions & ConfirmOptions & WaitOptions;
 
-export function addMove(program: Command, context: Context): void {
+export function addMoveCommand(program: Command, context: Context): void {
   program
     .command('move')
     .description('move a unit to another machine')
     .argument('<unit>', 'name of a unit')
-    .argument('<machine>', machineWords)
+    .argument('<machine>', machineArgHelp)
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((unit: string, machine: string, options: Options) =>
       move(context, { ...options, unit, machine }),
     );
@@ -41,11 +41,11 @@ async function move(
   const { connect, terminal } = context;
   const client = connect();
   const machine = await findMachine(client, request.machine);
-  const nameOf = await readHostnames(client);
+  const nameOf = await hostnameResolver(client);
   const name = unitNameOf(request.unit);
   const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'leaves-data')
-      return explainOldVersion(error);
+      return throwUpgradeHint(error);
     terminal.printError(`warning: ${printable(error.message)}`);
     await confirm(
       terminal,
@@ -59,7 +59,7 @@ async function move(
     terminal.printError(
       `warning: ${job} has finished, and will run again there; Once=yes prevents that`,
     );
-  printMoveNotice(terminal, begun);
+  printGoodFileFallbackNotice(terminal, begun);
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });
@@ -72,7 +72,7 @@ async function move(
     // With -o json or yaml, standard output already has the result, so text is suppressed.
     const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
     const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
-    const limitMs = waitLimitMs(request);
+    const limitMs = waitTimeoutMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
     await waitForUnits({ client, terminal, reporter }, plan);
     return;
@@ -81,8 +81,8 @@ async function move(
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   let failure: string | undefined;
-  await followToEnd({
-    throwsAtLimit: true,
+  await pollOperationOrThrow({
+    throwsOnTimeout: true,
     revision,
     timeout: request.timeout,
     terminal,

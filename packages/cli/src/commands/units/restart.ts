@@ -1,20 +1,23 @@
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachines, withMachines } from '../../connection/find-machine.ts';
-import { withBlockOptions } from '../../progress/change-options.ts';
-import type { BlockOptions } from '../../progress/change-options.ts';
+import { findMachines, withMachineOption } from '../../connection/find-machine.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
-import type { Choice } from '../../units/change-units.ts';
-import type { SelectableUnit } from '../../units/known-units.ts';
+import type { UnitDecision } from '../../units/change-units.ts';
+import type { SelectableUnit } from '../../units/fetch-units.ts';
 
-interface RestartOptions extends BlockOptions {
+interface RestartOptions extends UnitWaitOptions {
   readonly machine?: readonly string[];
   readonly rolling?: boolean;
 }
 
-export function addRestart(program: Command, context: Context): void {
-  withMachines(withBlockOptions(program.command('restart')), 'only this machine (repeatable)')
+export function addRestartCommand(program: Command, context: Context): void {
+  withMachineOption(
+    withUnitWaitOptions(program.command('restart')),
+    'only this machine (repeatable)',
+  )
     .description('restart units on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')
@@ -37,7 +40,7 @@ export function addRestart(program: Command, context: Context): void {
     });
 }
 
-function everywhere({ desiredState }: SelectableUnit, rolling: boolean): Choice {
+function everywhere({ desiredState }: SelectableUnit, rolling: boolean): UnitDecision {
   return desiredState === 'inactive'
     ? { type: 'inactive' }
     : { type: 'request', change: { restart: true, ...(rolling ? { rolling } : {}) } };
@@ -47,7 +50,11 @@ function everywhere({ desiredState }: SelectableUnit, rolling: boolean): Choice 
  * A unit that the user names has to be on all given machines. A unit that only a pattern selects is
  * restarted on those of the machines that have it.
  */
-function onMachines(unit: SelectableUnit, machines: readonly string[], isMatched: boolean): Choice {
+function onMachines(
+  unit: SelectableUnit,
+  machines: readonly string[],
+  isMatched: boolean,
+): UnitDecision {
   const { name, desiredState } = unit;
   if (desiredState === 'inactive') return { type: 'inactive' };
   if (desiredState === 'loaded') {

@@ -1,14 +1,14 @@
+import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
 import { printable } from '@muster/core';
-import type { Command } from 'commander';
-import { OperationError, UnitStatusError, UsageError } from '../../args/errors.ts';
+import { ExitStatusError, OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
-import { attendRun } from '../../runs/attend-run.ts';
-import { endingOf } from '../../runs/ending.ts';
-import type { Ending } from '../../runs/ending.ts';
-import { ownTerminal } from '../../runs/own-streams.ts';
+import { startAndAttachRun } from '../../runs/attach-run.ts';
+import { localTerminalInfo } from '../../runs/local-streams.ts';
+import { exitOfRunResult } from '../../runs/run-exit.ts';
+import type { RunExit } from '../../runs/run-exit.ts';
 
 interface Options {
   readonly machine?: string;
@@ -18,13 +18,13 @@ interface Options {
   readonly timeout?: number;
 }
 
-export function addRun(program: Command, context: Context): void {
+export function addRunCommand(program: Command, context: Context): void {
   program
     .command('run')
     .description('run a command in a copy of a unit, or run a job now')
     .argument('<unit>', 'name of a unit or template')
     .argument('[command...]', 'a program and its arguments; no shell reads them')
-    .option('--machine <machine>', `use the copy on this machine: ${machineWords}`)
+    .option('--machine <machine>', `use the copy on this machine: ${machineArgHelp}`)
     .option(
       '--nohup',
       'let the command outlive this program; it has no input, and logs to the journal',
@@ -40,7 +40,7 @@ export function addRun(program: Command, context: Context): void {
       }
       const { status, message } = await run(context, name, words, options).catch(notStarted);
       if (message !== null) context.terminal.printError(printable(message));
-      if (status !== 0) throw new UnitStatusError(status);
+      if (status !== 0) throw new ExitStatusError(status);
     });
 }
 
@@ -49,14 +49,14 @@ async function run(
   name: string,
   words: readonly string[],
   options: Options,
-): Promise<Ending> {
+): Promise<RunExit> {
   const { machine, nohup = false, tty, timeout } = options;
   const client = context.connect();
   const only = machine === undefined ? undefined : await findMachine(client, machine);
   const place = await client.runPlace(name, only).catch(explainOlder);
   const isJob = words.length === 0;
-  const terminal = tty && !nohup && !isJob ? ownTerminal(context.environment['TERM']) : null;
-  return attendRun(context, place, {
+  const terminal = tty && !nohup && !isJob ? localTerminalInfo(context.environment['TERM']) : null;
+  return startAndAttachRun(context, place, {
     id: process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex'),
     bootId: place.bootId,
     unit: place.unit,
@@ -80,7 +80,7 @@ async function stop(
   for (const { hostname, reason } of failed) {
     terminal.printError(printable(`error: runs may continue on ${hostname}: ${reason}`));
   }
-  if (failed.length > 0) throw new UnitStatusError(1);
+  if (failed.length > 0) throw new ExitStatusError(1);
   if (stopped.length === 0) terminal.printError(`${name} has no runs`);
 }
 
@@ -90,13 +90,13 @@ function explainOlder(cause: unknown): never {
 }
 
 /** Maps an error to exit status 125, because 1 or 3 could be mistaken for the command's own. */
-function notStarted(error: unknown): Ending {
+function notStarted(error: unknown): RunExit {
   if (
     error instanceof ApiError ||
     error instanceof UnreachableError ||
     error instanceof OperationError
   ) {
-    return endingOf({ type: 'not-started', reason: error.message });
+    return exitOfRunResult({ type: 'not-started', reason: error.message });
   }
   throw error;
 }

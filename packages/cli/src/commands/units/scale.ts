@@ -7,24 +7,24 @@ import type { Context } from '../../connection/context.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { openReporter, waitLimitMs, withBlockOptions } from '../../progress/change-options.ts';
-import { reportConflicts, sortUnits } from '../../units/change-units.ts';
-import { printDataNotice } from '../../units/data-notice.ts';
-import { printProjectNotice, rollingWait } from '../../units/notices.ts';
+import { openReporter, waitTimeoutMs, withUnitWaitOptions } from '../../progress/change-options.ts';
+import { splitWaitedAndTriggered, throwOnConflicts } from '../../units/change-units.ts';
+import { printLeftoverDataNotice } from '../../units/data-notice.ts';
+import { printManualChangeNotice, rollingWait } from '../../units/notices.ts';
+import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
-import { planUnits } from '../../units/plan-units.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
-import { typedName } from '../../units/template-hint.ts';
+import { shortInstanceArgument } from '../../units/template-hint.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends LaunchOptions, ConfirmOptions {
   readonly dryRun?: boolean;
 }
 
-export function addScale(program: Command, context: Context): void {
-  withBlockOptions(program.command('scale'))
+export function addScaleCommand(program: Command, context: Context): void {
+  withUnitWaitOptions(program.command('scale'))
     .description('set the number of instances of a template')
     .argument('<template>', 'its name, such as web@, or its file')
     .argument('<count>', 'the number of instances', parseCount)
@@ -43,7 +43,7 @@ async function scale(
 ): Promise<void> {
   const name = unitNameOf(template);
   if (!parseUnitName(name).isTemplate) {
-    const typed = typedName(path.join(path.dirname(template), name), '');
+    const typed = shortInstanceArgument(path.join(path.dirname(template), name), '');
     throw new UsageError(
       `"${template}" is no template; for instances of one, type: ${context.programName} scale ${typed} ${count}`,
     );
@@ -56,10 +56,10 @@ async function scale(
     return;
   }
   if (plan.destroy.length > 0)
-    printDataNotice(context, await context.connect().homes(), plan.destroy);
+    printLeftoverDataNotice(context, await context.connect().homes(), plan.destroy);
   if (options.dryRun === true) {
     const { destroy } = plan;
-    return planUnits(context, { args, destroy, desiredState: 'launched', options });
+    return printPlacementDryRun(context, { args, destroy, desiredState: 'launched', options });
   }
   if (plan.destroy.length > 0) {
     const what = plan.destroy.length === 1 ? 'it' : `these ${plan.destroy.length} units`;
@@ -79,7 +79,7 @@ async function carryOut(
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const output = { client, terminal: context.terminal, reporter };
-  const limitMs = waitLimitMs(options);
+  const limitMs = waitTimeoutMs(options);
   const started =
     args.length === 0
       ? { revision: 0, results: [] }
@@ -89,11 +89,11 @@ async function carryOut(
       ? { revision: 0, units: [] }
       : await client.destroyUnits(plan.destroy);
   const named = started.results.filter(({ isStoredOnly }) => !isStoredOnly);
-  printProjectNotice(context, [...named, ...destroyed.units]);
-  const up = sortUnits(named, context.programName, () => options.block);
+  printManualChangeNotice(context, [...named, ...destroyed.units]);
+  const up = splitWaitedAndTriggered(named, context.programName, () => options.block);
   for (const unit of up.triggered) reporter.triggered(unit, 'start');
   const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));
-  const down = sortUnits(gone, context.programName, () => options.block);
+  const down = splitWaitedAndTriggered(gone, context.programName, () => options.block);
   for (const unit of down.triggered) reporter.triggered(unit, 'destroy');
   await waitForUnits(output, {
     units: down.waited,
@@ -108,5 +108,5 @@ async function carryOut(
     afterRevision: started.revision,
     limitMs,
   });
-  reportConflicts([...started.results, ...destroyed.units]);
+  throwOnConflicts([...started.results, ...destroyed.units]);
 }

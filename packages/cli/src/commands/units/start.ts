@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
-import { withBlockOptions } from '../../progress/change-options.ts';
-import { planUnits } from '../../units/plan-units.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { launchUnits } from '../../units/submit-units.ts';
 import type { LaunchOptions } from '../../units/submit-units.ts';
 
-export function addStart(program: Command, context: Context): void {
-  withBlockOptions(program.command('start'))
+export function addStartCommand(program: Command, context: Context): void {
+  withUnitWaitOptions(program.command('start'))
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
@@ -14,7 +14,7 @@ export function addStart(program: Command, context: Context): void {
     .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LaunchOptions & { readonly dryRun?: boolean }) => {
       const plan = { args, desiredState: 'launched' } as const;
-      if (options.dryRun === true) return planUnits(context, { ...plan, options });
+      if (options.dryRun === true) return printPlacementDryRun(context, { ...plan, options });
       return launchUnits(context, { ...plan, verb: 'start', options });
     });
 }

@@ -12,25 +12,25 @@ import {
 import { downloadPhrase } from '@muster/core/files';
 import { keptNote } from '@muster/core/recovery';
 import type { FailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
-import { exitStatus, UnitStatusError } from '../../args/errors.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
-import { assertCurrent, isUnavailable } from '../../connection/api-errors.ts';
+import { exitStatus, ExitStatusError } from '../../args/errors.ts';
+import { behaviourByProgram } from '../../args/program-behaviour.ts';
+import { assertNotStale, isUnavailableError } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
-import { templateLine } from '../../lists/unit-groups.ts';
-import { isWell } from '../../lists/unit-rows.ts';
-import { causeLines } from '../../output/cause-lines.ts';
-import { clusterLines } from '../../output/cluster-lines.ts';
-import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
+import { templateSummaryLine } from '../../lists/unit-groups.ts';
+import { isServingAndHealthy } from '../../lists/unit-rows.ts';
+import { problemCauseLines } from '../../output/cause-lines.ts';
+import { clusterStatusLines } from '../../output/cluster-lines.ts';
+import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { unfinishedLine } from '../../projects/rollout-lines.ts';
-import { knownOrKeptUnits } from '../../units/known-units.ts';
+import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
+import { fetchUnitsIncludingKept } from '../../units/fetch-units.ts';
 import { selectUnits } from '../../units/select-units.ts';
-import { rebootLines } from '../../updates/update-lines.ts';
+import { rebootStatusLines } from '../../updates/update-lines.ts';
 
-interface Options extends DataOptions {
+interface Options extends OutputOptions {
   readonly machine?: string;
 }
 
@@ -39,16 +39,16 @@ interface StatusRequest {
   readonly options: Options;
 }
 
-export function addStatus(program: Command, context: Context): void {
+export function addStatusCommand(program: Command, context: Context): void {
   program
     .command('status')
     .description('show the state of units, or of the cluster')
     .argument('[unit...]', 'names or patterns of units')
     .option(
       '--machine <machine>',
-      `ask this machine, even if another one has the unit: ${machineWords}`,
+      `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
-    .addOption(dataOption())
+    .addOption(formatOption())
     .action((args: string[], options: Options) => {
       return args.length === 0
         ? showCluster(context, options)
@@ -60,7 +60,8 @@ async function showCluster(context: Context, { output }: Options): Promise<void>
   const client = context.connect();
   const { terminal } = context;
   const cluster = await client.cluster().catch(async (error: unknown) => {
-    if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
+    if (error instanceof ApiError && isUnavailableError(error))
+      await showDaemonStatus(terminal, client);
     throw error;
   });
   const [projects, causes] = await Promise.all([
@@ -78,15 +79,15 @@ async function showCluster(context: Context, { output }: Options): Promise<void>
   } else {
     const updates = await client.updates().catch(nullIfOlder);
     const lines = [
-      ...clusterLines(cluster, causes?.votes),
-      ...rollouts.map(unfinishedLine),
-      ...(updates === null ? [] : rebootLines(updates)),
-      ...(causes === null ? [] : causeLines(causes)),
+      ...clusterStatusLines(cluster, causes?.votes),
+      ...rollouts.map(unfinishedRolloutLine),
+      ...(updates === null ? [] : rebootStatusLines(updates)),
+      ...(causes === null ? [] : problemCauseLines(causes)),
     ];
     terminal.print(lines.join('\n'));
   }
   try {
-    assertCurrent(context);
+    assertNotStale(context);
   } catch (error) {
     await showDaemonStatus(terminal, client);
     throw error;
@@ -107,7 +108,7 @@ async function showData(context: Context, { args, options }: StatusRequest): Pro
   const client = context.connect();
   const { terminal } = context;
   if (output === 'text') return;
-  const { units, missing } = selectUnits(args, await knownOrKeptUnits(client, args));
+  const { units, missing } = selectUnits(args, await fetchUnitsIncludingKept(client, args));
   // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
@@ -118,17 +119,17 @@ async function showData(context: Context, { args, options }: StatusRequest): Pro
     details.filter((unit) => unit !== null),
   );
   for (const name of missing) terminal.printError(`Unit ${name} does not exist.`);
-  if (missing.length > 0) throw new UnitStatusError(unknownStatus(context));
+  if (missing.length > 0) throw new ExitStatusError(unknownStatus(context));
 }
 
-/** @throws {UnitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
+/** @throws {ExitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
 async function showUnits(context: Context, request: StatusRequest): Promise<void> {
   const show = request.options.output === 'text' ? showStatus : showData;
   try {
     await show(context, request);
   } catch (error) {
-    if (!isUnavailable(error)) throw error;
-    throw new UnitStatusError(unknownStatus(context), error.message, { cause: error });
+    if (!isUnavailableError(error)) throw error;
+    throw new ExitStatusError(unknownStatus(context), error.message, { cause: error });
   }
 }
 
@@ -137,7 +138,7 @@ async function showStatus(context: Context, { args, options }: StatusRequest): P
   const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
-  const selection = selectUnits(args, await knownOrKeptUnits(client, args));
+  const selection = selectUnits(args, await fetchUnitsIncludingKept(client, args));
   for (const name of selection.missing) terminal.printError(`Unit ${name} does not exist.`);
   const statuses: number[] = selection.missing.map(() => unknownStatus(context));
   let isFirst = true;
@@ -166,21 +167,21 @@ async function showStatus(context: Context, { args, options }: StatusRequest): P
       await terminal.write(
         Buffer.from(withNotes(text, [...kept, ...clusterNotes(detail, machineId)])),
       );
-      const status = unitStatusOf(text) || checkStatusOf(detail, machineId);
+      const status = exitStatusFromSystemctl(text) || checkStatusOf(detail, machineId);
       statuses.push(status);
-      if (status !== 0 && programDefaults[programName].stopsAtFirstStatus)
-        throw new UnitStatusError(status);
+      if (status !== 0 && behaviourByProgram[programName].stopsAtFirstStatus)
+        throw new ExitStatusError(status);
     }
   }
   const worst = Math.max(0, ...statuses);
-  if (worst !== 0) throw new UnitStatusError(worst);
+  if (worst !== 0) throw new ExitStatusError(worst);
 }
 
 /** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */
 async function showGroup({ terminal, connect }: Context, template: string): Promise<number> {
   const client = connect();
   const [units, states] = await Promise.all([client.units(), client.statesAfter(0)]);
-  const { text, areAllActive } = templateLine(template, units, states);
+  const { text, areAllActive } = templateSummaryLine(template, units, states);
   terminal.print(text);
   return areAllActive ? 0 : notActive;
 }
@@ -201,7 +202,7 @@ function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
     ...(unit.failures === null ? [] : [failureNote(unit.failures)]),
-    ...(heldBack === undefined ? [] : [withMachineLabels(heldBack, machineLabels([], false))]),
+    ...(heldBack === undefined ? [] : [withMachineLabels(heldBack, machineLabeler([], false))]),
   ];
 }
 
@@ -214,7 +215,7 @@ function runNotes(state: UnitStateBody): string[] {
 /** Returns exit status 3 if the copy's health check is not passing, and otherwise 0. */
 function checkStatusOf(unit: UnitDetailBody | null, machine: string): number {
   const state = unit?.states.find((each) => each.machine === machine);
-  return state?.check === undefined || isWell(state) ? 0 : notActive;
+  return state?.check === undefined || isServingAndHealthy(state) ? 0 : notActive;
 }
 
 /** Explains an unexpected exit or an unsupported unit type, which systemctl does not report. */
@@ -280,7 +281,7 @@ async function fetchStatus(
  * Derives the exit status from the output of systemctl(1) status: 0 for an active unit, 3 for one
  * that is not active, 4 for one that systemd does not know.
  */
-export function unitStatusOf(text: string): number {
+export function exitStatusFromSystemctl(text: string): number {
   const active = /^ *Active: (\S+)/m.exec(text)?.[1];
   if (active === undefined || /^ *Loaded: not-found/m.test(text)) return noSuchUnit;
   return isActive({ activeState: active, subState: '' }) ? 0 : notActive;

@@ -5,19 +5,19 @@ import type { ProgramName } from '../../args/program-name.ts';
 import type { Context } from '../../connection/context.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { withBlockOptions } from '../../progress/change-options.ts';
-import type { BlockOptions } from '../../progress/change-options.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
-import type { Choice } from '../../units/change-units.ts';
-import type { SelectableUnit } from '../../units/known-units.ts';
-import { stopConsequence } from '../../units/notices.ts';
+import type { UnitDecision } from '../../units/change-units.ts';
+import type { SelectableUnit } from '../../units/fetch-units.ts';
+import { stopResumesChangeWarning } from '../../units/notices.ts';
 
-export function addStop(program: Command, context: Context): void {
-  withBlockOptions(program.command('stop'))
+export function addStopCommand(program: Command, context: Context): void {
+  withUnitWaitOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .addOption(yesOption())
-    .action(async (args: string[], options: BlockOptions & ConfirmOptions) => {
+    .action(async (args: string[], options: UnitWaitOptions & ConfirmOptions) => {
       await changeUnits(context, {
         verb: 'stop',
         args,
@@ -43,7 +43,7 @@ async function askFirst(
     ({ unit, next }) => names.has(unit) && next !== null,
   );
   if (freed.length === 0) return;
-  for (const change of freed) terminal.printError(stopConsequence(change));
+  for (const change of freed) terminal.printError(stopResumesChangeWarning(change));
   await confirm(terminal, options, 'Stop it?');
 }
 
@@ -51,7 +51,7 @@ async function askFirst(
 function choose(
   { desiredState, machines, keptOn }: SelectableUnit,
   programName: ProgramName,
-): Choice {
+): UnitDecision {
   // Request a stop even for a loaded unit, which a timer, socket or other unit may have started.
   const change = { desiredState: 'loaded', stop: true } as const;
   if (keptOn !== undefined) return { type: 'request', change };

@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
 import type { Context } from '../../connection/context.ts';
-import { openReporter, withReportOption } from '../../progress/change-options.ts';
-import type { ReportOptions } from '../../progress/change-options.ts';
-import { reportConflicts } from '../../units/change-units.ts';
+import { openReporter, withReportFormatOption } from '../../progress/change-options.ts';
+import type { UnitReportOptions } from '../../progress/change-options.ts';
+import { throwOnConflicts } from '../../units/change-units.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 
-interface Options extends ReportOptions {
+interface Options extends UnitReportOptions {
   readonly replace?: boolean;
   readonly rolling?: boolean;
 }
 
-export function addSubmit(program: Command, context: Context): void {
-  withReportOption(program.command('submit'))
+export function addSubmitCommand(program: Command, context: Context): void {
+  withReportFormatOption(program.command('submit'))
     .description('store unit files in the cluster without starting them')
     .argument('<unit...>', 'unit files, or directories of them')
     .option('--replace', 'replace a different file of the same name in the cluster')
@@ -20,6 +20,6 @@ export function addSubmit(program: Command, context: Context): void {
       const reporter = await openReporter(context, options);
       const { results } = await submitUnits(context, { ...options, args, desiredState: null });
       for (const unit of results) reporter.stored(unit, { isOnly: true });
-      reportConflicts(results);
+      throwOnConflicts(results);
     });
 }

@@ -6,25 +6,30 @@ import { quadletUnitName, sampleKeptMs, useBetween } from '@muster/core';
 import type { CopyUse } from '@muster/core';
 import type { UseBody, UseQuery } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
-import { explainOldVersion, isUnavailable } from '../../connection/api-errors.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
+import { isUnavailableError, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { withMachines } from '../../connection/find-machine.ts';
+import { withMachineOption } from '../../connection/find-machine.ts';
 import { isPattern, unitNameOf } from '../../directory/file-names.ts';
-import { machinesFor } from '../../lists/list-filters.ts';
+import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
-import { missingLines, sortUse, useColumns, useOrders } from '../../lists/use-list.ts';
-import type { UseOrder } from '../../lists/use-list.ts';
+import {
+  missingUsageWarnings,
+  sortUsageRows,
+  usageColumns,
+  usageSortKeys,
+} from '../../lists/usage-list.ts';
+import type { UsageSortKey } from '../../lists/usage-list.ts';
 import type { LiveScreen } from '../../output/live-screen.ts';
-import { counted } from '../../output/plain-text.ts';
+import { pluralize } from '../../output/plain-text.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 
 interface Options extends ListOptions, FilterOptions {
   readonly project?: string;
-  readonly sort: UseOrder;
+  readonly sort: UsageSortKey;
   readonly once?: boolean;
 }
 
@@ -34,13 +39,13 @@ const firstPauseMs = sampleKeptMs + 100;
 /** The most unit names that `GET /v1/use` accepts. With more, all units are requested. */
 const maxNames = 20;
 
-export function addTop(program: Command, context: Context): void {
-  const command = withListOptions(program.command('top'), useColumns(false).normal);
-  withMachines(command, 'only units on this machine (repeatable)')
+export function addTopCommand(program: Command, context: Context): void {
+  const command = withListOptions(program.command('top'), usageColumns(false).normal);
+  withMachineOption(command, 'only units on this machine (repeatable)')
     .description('show the CPU, memory and I/O that units use')
     .argument('[unit...]', 'only units with these names or patterns')
     .option('--project <name>', 'only units of this project')
-    .addOption(new Option('--sort <column>', 'sort by this').choices(useOrders).default('cpu'))
+    .addOption(new Option('--sort <column>', 'sort by this').choices(usageSortKeys).default('cpu'))
     .option('--once', 'print one table, also on a terminal')
     .action((args: string[], options: Options) => top(context, args, options));
 }
@@ -49,14 +54,14 @@ async function top(context: Context, args: readonly string[], options: Options):
   const client = context.connect();
   // A template name is turned into a pattern that matches its instances.
   const names = args
-    .flatMap(expandRanges)
+    .flatMap(expandBraces)
     .map((word) => (isPattern(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
   const query = await queryOf(client, names, options);
-  const read = (signal?: AbortSignal) => client.use(query, signal).catch(explainOldVersion);
-  const columns = useColumns(options.full === true);
+  const read = (signal?: AbortSignal) => client.use(query, signal).catch(throwUpgradeHint);
+  const columns = usageColumns(options.full === true);
   const copiesOf = (before: UseBody, after: UseBody): CopyUse[] => {
     const copies = useBetween(before.machines, after.machines);
-    return sortUse(
+    return sortUsageRows(
       filterByUnit(names, copies, ({ unit }) => unit),
       options.sort,
     );
@@ -69,7 +74,7 @@ async function top(context: Context, args: readonly string[], options: Options):
     const linesOf = (before: UseBody, after: UseBody): string[] => {
       const { header, rows } = tableLines(context, columns, options, copiesOf(before, after));
       // Warnings come first, because the screen cuts off the end of a long table.
-      return [...missingLines(after, 3), ...header, ...rows];
+      return [...missingUsageWarnings(after, 3), ...header, ...rows];
     };
     await untilInterrupted((signal) => refresh(screen, { first, read, linesOf }, signal)).finally(
       () => screen.close(),
@@ -79,16 +84,16 @@ async function top(context: Context, args: readonly string[], options: Options):
   if (first.machines.length > 0) await sleep(firstPauseMs);
   const second = first.machines.length > 0 ? await read() : first;
   await printList(context, columns, options, copiesOf(first, second));
-  for (const line of missingLines(second)) context.terminal.printError(line);
+  for (const line of missingUsageWarnings(second)) context.terminal.printError(line);
   if (second.missing.length > 0) {
     throw new OperationError(
-      `the units of ${counted(second.missing.length, 'machine')} are missing`,
+      `the units of ${pluralize(second.missing.length, 'machine')} are missing`,
     );
   }
 }
 
 async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UseQuery> {
-  const { chosenIds } = await machinesFor(client, false, options);
+  const { chosenIds } = await fetchMachinesForList(client, false, options);
   const units = names.flatMap((name) =>
     isPattern(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
   );
@@ -132,7 +137,7 @@ async function refresh(
       last = next;
       screen.draw(lines);
     } catch (error) {
-      if (signal.aborted || !isUnavailable(error)) throw error;
+      if (signal.aborted || !isUnavailableError(error)) throw error;
       screen.draw([`These figures are old: ${error.message}; trying again`, ...lines]);
     }
     await sleep(Math.max(refreshMs, performance.now() - began), undefined, { signal });

@@ -11,50 +11,50 @@ import {
 import type { KnownUnit, SystemdFinding } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { OperationError, UsageError } from '../../args/errors.ts';
-import { parseProject } from '../../args/option-values.ts';
+import { parseProjectName } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
-import { hasType, unitNameOf } from '../../directory/file-names.ts';
-import { placeOfLine } from '../../directory/merge-options.ts';
-import { problemLine } from '../../directory/problems.ts';
+import { hasUnitType, unitNameOf } from '../../directory/file-names.ts';
+import { locationOfMergedLine } from '../../directory/merge-options.ts';
+import { formatProblem } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
-import { FileBinder } from '../../files/file-binder.ts';
-import { counted } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { askGenerator } from '../../units/ask-generator.ts';
-import { partedContainers } from '../../units/parted-containers.ts';
+import { FilesResolver } from '../../files/files-resolver.ts';
+import { pluralize } from '../../output/plain-text.ts';
+import { formatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { checkQuadlets } from '../../units/check-quadlets.ts';
+import { splitNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
-import { findSources, unreadDropIns } from '../../units/unit-sources.ts';
+import { findUnitSources, ignoredDropInWarnings } from '../../units/unit-sources.ts';
 import type { UnitSource } from '../../units/unit-sources.ts';
 import { verifyUnit } from '../../units/verify-unit.ts';
-import type { Finding } from '../../units/verify-unit.ts';
+import type { LintFinding } from '../../units/verify-unit.ts';
 
 /** The object that `-o json` prints for each finding. */
-interface FileFinding extends Finding {
+interface FileFinding extends LintFinding {
   readonly file: string;
   /** Empty if the file belongs to no unit, as with muster.yaml. */
   readonly unit: string;
 }
 
-interface VerifyOptions extends DataOptions {
+interface VerifyOptions extends OutputOptions {
   readonly confined?: boolean;
   readonly project?: string;
 }
 
-type Check = (name: string, text: string) => Finding[];
+type Check = (name: string, text: string) => LintFinding[];
 
-export function addVerify(program: Command, { terminal, environment }: Context): void {
+export function addVerifyCommand(program: Command, { terminal, environment }: Context): void {
   program
     .command('verify')
     .alias('lint')
     .description('check unit files as the cluster would, without a cluster')
     .argument('<file...>', 'unit files, directories of them, or instances of a template file')
     .option('--confined', 'also check the rules for a project with limits')
-    .option('--project <name>', 'that project (default: from muster.yaml)', parseProject)
-    .addOption(dataOption())
+    .option('--project <name>', 'that project (default: from muster.yaml)', parseProjectName)
+    .addOption(formatOption())
     .action(async (args: string[], { output, ...options }: VerifyOptions) => {
-      const found = findSources(args);
+      const found = findUnitSources(args);
       const sources = found.sources.map(withFile);
       const project = options.project ?? found.project;
       if (options.project !== undefined && !options.confined)
@@ -62,7 +62,7 @@ export function addVerify(program: Command, { terminal, environment }: Context):
       // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
-      const binder = new FileBinder({ terminal, connect: null, isProject: project !== null });
+      const binder = new FilesResolver({ terminal, connect: null, isProject: project !== null });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
       const findings = [
         ...[...found.problems, ...binder.problems].map((each) => findingOf(each, project)),
@@ -72,13 +72,13 @@ export function addVerify(program: Command, { terminal, environment }: Context):
         })),
         ...ofTexts,
       ];
-      for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
+      for (const warning of ignoredDropInWarnings(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
         terminal.printError(
           "warning: systemd-analyze is missing, so systemd's own options are not checked",
         );
       }
-      const total = counted(countFiles(sources, found.problems), 'unit file');
+      const total = pluralize(countFiles(sources, found.problems), 'unit file');
       if (output === 'text') for (const finding of findings) terminal.print(lineText(finding));
       else await printData(terminal, output, findings);
       const invalidFiles = new Set(
@@ -133,7 +133,7 @@ function findingOf(
   const owner = path.replace(/\.d(?:\/[^/]+\.conf)?$/, '');
   // Outside a project, an escaping link is only a warning, because `start` follows all links.
   const severity = kind === 'outside' && project === null ? 'warning' : 'error';
-  return { file: path, unit: hasType(owner) ? unitNameOf(owner) : '', line, severity, message };
+  return { file: path, unit: hasUnitType(owner) ? unitNameOf(owner) : '', line, severity, message };
 }
 
 /** Counts the checked files. A file that several units share counts once. */
@@ -159,18 +159,18 @@ function withFile({ name, path, template, merged }: UnitSource): VerifiedSource 
 }
 
 /** The time limit for systemd-analyze. Thousands of files take less, even on a busy machine. */
-const analyzeLimitMs = 20_000;
+const analyzeTimeoutMs = 20_000;
 
 /** @param path - the environment variable PATH */
 async function verifySources(
   sources: readonly VerifiedSource[],
-  binder: FileBinder,
+  binder: FilesResolver,
   check: Check,
   path: string | undefined,
 ): Promise<FileFinding[]> {
   // The instances of a template share one text.
-  const contents = new Map<unknown, string | Finding>();
-  const read: (VerifiedSource & { readonly content: string | Finding })[] = [];
+  const contents = new Map<unknown, string | LintFinding>();
+  const read: (VerifiedSource & { readonly content: string | LintFinding })[] = [];
   for (const source of sources) {
     const merged = source.merged && (await binder.unit(source.merged));
     const key = merged?.options ?? source.file;
@@ -184,8 +184,8 @@ async function verifySources(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );
   const systemdFindings = await askSystemd(texts, path);
-  const refusals = askGenerator(texts);
-  const parted = partedContainers(texts);
+  const refusals = checkQuadlets(texts);
+  const parted = splitNetworkWarnings(texts);
   const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
   const onlyNew = withoutRepeats();
   return read.flatMap(({ name, file, content, merged }) => {
@@ -201,7 +201,7 @@ async function verifySources(
     if (merged === undefined) return findings.map((finding) => ({ file, unit: name, ...finding }));
     return onlyNew(
       findings.map((finding) => {
-        const { path: placed, line } = placeOfLine(merged, finding.line);
+        const { path: placed, line } = locationOfMergedLine(merged, finding.line);
         return { file: placed, unit: name, ...finding, line };
       }),
     );
@@ -243,7 +243,7 @@ async function askSystemd(
   path: string | undefined,
 ): Promise<ReadonlyMap<string, readonly SystemdFinding[]>> {
   try {
-    return await analyzeUnits(texts, { path, limitMs: analyzeLimitMs });
+    return await analyzeUnits(texts, { path, limitMs: analyzeTimeoutMs });
   } catch {
     return new Map();
   }
@@ -252,8 +252,8 @@ async function askSystemd(
 /** Returns the text of a file, or the reason why it cannot be read. */
 async function readContent(
   { name, file }: VerifiedSource,
-  binder: FileBinder,
-): Promise<string | Finding> {
+  binder: FilesResolver,
+): Promise<string | LintFinding> {
   try {
     return await binder.text(name, file, readUnitFile(file));
   } catch (error) {
@@ -267,5 +267,5 @@ async function readContent(
 
 function lineText({ file, line, severity, message }: FileFinding): string {
   const prefix = severity === 'warning' ? 'warning: ' : '';
-  return problemLine({ path: file, line, message: `${prefix}${message}` });
+  return formatProblem({ path: file, line, message: `${prefix}${message}` });
 }

@@ -1,0 +1,250 @@
+import type { Command, Option } from 'commander';
+import { closestWithin } from '@muster/core';
+import { UsageError } from './errors.ts';
+import type { ProgramName } from './program-name.ts';
+
+/** fleetctl 1.0 accepted one-letter options only with two dashes, so scripts use these forms. */
+const oneLetter: ReadonlyMap<string, string> = new Map([
+  ['--l', '-l'],
+  ['--f', '-f'],
+  ['--A', '-A'],
+  ['--h', '-h'],
+]);
+
+/**
+ * Rewrites a command line so that commander can parse it: the full name of the verb comes first,
+ * and switches have no value.
+ *
+ * - A verb may be shortened, as long as only one verb begins like that.
+ * - `--full=true` becomes `--full`, and `--full=false` is removed.
+ * - For fleetctl, `-endpoint=…` becomes `--endpoint=…`: its first versions used one dash.
+ * - The words of a remote command (`ssh TARGET COMMAND…`, `run UNIT COMMAND…`) are not changed.
+ * - `help VERB` becomes `VERB --help`.
+ *
+ * @param argv - the arguments without node and the script
+ * @throws {UsageError} if a shortened verb is ambiguous, a subcommand does not exist, or the value
+ *   of a switch is neither true nor false
+ */
+export function normalizeArguments(
+  program: Command,
+  argv: readonly string[],
+  programName: ProgramName,
+): string[] {
+  const words = verbFirst(program, argv, programName);
+  while (words[0] === 'help' && words[1] === 'help') words.shift();
+  const [first, second] = words;
+  if (first !== 'help' || second === undefined || second.startsWith('-')) return words;
+  const topic = words.slice(1);
+  // `help foo` becomes `foo`, so that commander reports the unknown verb.
+  return findSubcommand(program, second) === null ? topic : [...topic, '--help'];
+}
+
+/** Rejects a trailing `--`, so that `run nightly -- $EMPTY` does not start the job. */
+function checkedRest(command: Command | null, rest: readonly string[]): readonly string[] {
+  if (rest.length > 1 || command?.name() !== 'run' || command.parent?.parent !== null) return rest;
+  throw new UsageError('no command follows "--": add one, or leave out "--" to run the job');
+}
+
+function verbFirst(program: Command, argv: readonly string[], programName: ProgramName): string[] {
+  const options = optionsByFlag(program);
+  const verbs: string[] = [];
+  const others: string[] = [];
+  let operands = 0;
+  let command: Command | null = program;
+  for (let at = 0; at < argv.length; at += 1) {
+    const word = argv[at] ?? '';
+    if (word === '--') return [...verbs, ...others, ...checkedRest(command, argv.slice(at))];
+    if (word.length > 1 && word.startsWith('-')) {
+      const { normalized, takesNext } = normalizeOption(word, options, programName);
+      others.push(...normalized);
+      if (takesNext && at + 1 < argv.length) others.push(argv[(at += 1)] ?? '');
+      continue;
+    }
+    const implied: Command | null = command === null ? null : implicitShowCommand(command, word);
+    if (implied !== null) {
+      verbs.push(implied.name());
+      command = implied;
+    }
+    if (command !== null && command.commands.length > 0) {
+      // Hidden verbs are called by programs, which already use the right form.
+      if (word.startsWith('_')) return [...verbs, ...others, ...argv.slice(at)];
+      const verb = expandVerbPrefix(command, word);
+      verbs.push(verb);
+      const found = findSubcommand(command, verb);
+      // Without this check, commander would pass the word to the default subcommand.
+      if (found === null && verb !== 'help' && command !== program)
+        throw unknownVerb(command, verb);
+      command = verb === 'help' ? command : found;
+      continue;
+    }
+    operands += 1;
+    const isSshCommand = command?.name() === 'ssh' && operands > (namesTarget(others) ? 0 : 1);
+    if (isSshCommand || (command?.name() === 'run' && operands > 1)) {
+      return [...verbs, ...others, '--', ...argv.slice(at)];
+    }
+    others.push(word);
+  }
+  return [...verbs, ...others];
+}
+
+/** Checks if --machine or --unit names the ssh target, which makes all operands the command. */
+function namesTarget(words: readonly string[]): boolean {
+  return words.some((word) => /^--(?:machine|unit)(?:=|$)/.test(word));
+}
+
+/**
+ * Returns the options of a command and its subcommands by flag. Several verbs may have an option of
+ * the same name. Which of them is returned does not matter, because all of them take a value or
+ * none.
+ */
+export function optionsByFlag(command: Command): Map<string, Option> {
+  const found = new Map<string, Option>();
+  for (const each of [command, ...command.commands]) {
+    const own = each === command ? each.options : [...optionsByFlag(each).values()];
+    for (const option of own) {
+      if (option.long !== undefined) found.set(option.long, option);
+      if (option.short !== undefined) found.set(option.short, option);
+    }
+  }
+  return found;
+}
+
+function normalizeOption(
+  word: string,
+  options: ReadonlyMap<string, Option>,
+  programName: ProgramName,
+): { normalized: string[]; takesNext: boolean } {
+  const short = oneLetter.get(word);
+  if (short !== undefined) return { normalized: [short], takesNext: false };
+  const equals = word.indexOf('=');
+  const name = equals === -1 ? word : word.slice(0, equals);
+  const isOldLong = programName === 'fleetctl' && name.length > 2 && options.has(`-${name}`);
+  const flag = isOldLong ? `-${name}` : name;
+  const option = options.get(flag);
+  if (option === undefined) return normalizeShortOption(word, options);
+  if (equals === -1) {
+    // An optional value is made explicit, or commander would consume the next word as the value.
+    const preset =
+      option.optional && typeof option.presetArg === 'string' ? option.presetArg : null;
+    return preset === null
+      ? { normalized: [flag], takesNext: option.required }
+      : { normalized: [`${flag}=${preset}`], takesNext: false };
+  }
+  const value = word.slice(equals + 1);
+  if (option.required || option.optional)
+    return { normalized: [`${flag}=${value}`], takesNext: false };
+  return { normalized: parseBooleanOption(flag, value) ? [flag] : [], takesNext: false };
+}
+
+/**
+ * Handles joined short options, such as `-n10` or `-fn 10`. Only the last letter can take the next
+ * word as its value.
+ */
+function normalizeShortOption(
+  word: string,
+  options: ReadonlyMap<string, Option>,
+): { normalized: string[]; takesNext: boolean } {
+  const letters = word.startsWith('--') ? [] : Array.from(word.slice(1));
+  for (const [i, letter] of letters.entries()) {
+    const option = options.get(`-${letter}`);
+    if (option === undefined) break;
+    if (option.required) return { normalized: [word], takesNext: i === letters.length - 1 };
+  }
+  return { normalized: [word], takesNext: false };
+}
+
+/**
+ * Parses a boolean option value. Like fleetctl, it accepts the words of Go's strconv.ParseBool.
+ * @throws {UsageError}
+ */
+export function parseBooleanOption(flag: string, value: string): boolean {
+  if (/^(?:1|t|T|TRUE|true|True)$/.test(value)) return true;
+  if (/^(?:0|f|F|FALSE|false|False)$/.test(value)) return false;
+  throw new UsageError(`${flag} must be true or false, not "${value}"`);
+}
+
+/** Returns the same message that commander has for unknown verbs at the top level. */
+function unknownVerb(command: Command, word: string): UsageError {
+  const near = closestWithin(word, command.commands.flatMap(namesOf), Math.ceil(word.length / 2));
+  const hint = near === null ? '' : `\n(Did you mean ${near}?)`;
+  return new UsageError(`unknown command '${word}'${hint}`);
+}
+
+/**
+ * Returns the `show` subcommand if the word is its operand: `rollout shop` means `rollout show
+ * shop`. Its sibling subcommands cannot be abbreviated, because `u` may be a project name.
+ */
+export function implicitShowCommand(command: Command, word: string): Command | null {
+  const show = findSubcommand(command, 'show');
+  if (show === null || show.registeredArguments.length === 0) return null;
+  return word === 'help' || findSubcommand(command, word) !== null ? null : show;
+}
+
+export function findSubcommand(command: Command, verb: string): Command | null {
+  return command.commands.find((each) => namesOf(each).includes(verb)) ?? null;
+}
+
+function namesOf(command: Command): string[] {
+  return [command.name(), ...command.aliases()];
+}
+
+/**
+ * Verbs added after the first release. Older verbs win an ambiguous abbreviation, so that `u` still
+ * means `unload` although `uncordon` exists now.
+ */
+const laterVerbs: ReadonlySet<string> = new Set([
+  'token',
+  'login',
+  'context',
+  'certificate',
+  'init',
+  'join',
+  'leave',
+  'cordon',
+  'uncordon',
+  'drain',
+  'move',
+  'plan',
+  'apply',
+  'sync',
+  'rollout',
+  'reboot',
+  'updates',
+  'names',
+  'credential',
+  'files',
+]);
+
+/** The newest verbs. They lose any ambiguous abbreviation, so that `a` still means `apply`. */
+const latestVerbs: ReadonlySet<string> = new Set([
+  'servers',
+  'backup',
+  'restore',
+  'recover',
+  'accept',
+  'set-address',
+  'routes',
+  'run',
+  'top',
+  'list-timers',
+  'notify',
+  'limits',
+]);
+
+/**
+ * Expands an abbreviated verb to its full name. Returns the word as is if no verb matches.
+ * @throws {UsageError} if several verbs begin with it
+ */
+export function expandVerbPrefix(command: Command, word: string): string {
+  const names = [...command.commands.flatMap(namesOf), 'help'].filter(
+    (name) => !name.startsWith('_'),
+  );
+  if (names.includes(word)) return word;
+  const found = names.filter((name) => name.startsWith(word)).sort();
+  if (found.length === 0 || word === '') return word;
+  const older = found.filter((name) => !latestVerbs.has(name));
+  const first = older.filter((name) => !laterVerbs.has(name));
+  const [only, ...others] = [first, older].find(({ length }) => length > 0) ?? found;
+  if (only !== undefined && others.length === 0) return only;
+  throw new UsageError(`"${word}" can be ${found.slice(0, -1).join(', ')} or ${found.at(-1)}`);
+}

@@ -1,0 +1,41 @@
+import { join } from 'node:path';
+import { some } from '@muster/core';
+import { compareNames, hasUnitType } from './file-names.ts';
+import type { DirectoryEntry, FileTree } from './file-tree.ts';
+
+/** Limits the search, which only serves a hint and must be quick even in a home directory. */
+const maxDirectories = 1000;
+const shownDirectories = 5;
+
+/**
+ * Returns a hint for the "no unit file" error that names subdirectories with unit files, or '' if
+ * there are none. Links, hidden directories and drop-in directories are skipped.
+ */
+export function subdirectoryHint(directories: readonly string[], tree: FileTree): string {
+  const found: string[] = [];
+  const queue = [...directories];
+  for (const directory of queue) {
+    const entries = entriesOf(directory, tree);
+    const hasUnits = entries.some(({ name, type }) => type !== 'directory' && hasUnitType(name));
+    if (hasUnits && !directories.includes(directory)) found.push(directory);
+    for (const { name, type } of entries) {
+      const isSearched =
+        type === 'directory' && !/\.(?:d|wants|requires)$|^node_modules$/.test(name);
+      if (isSearched && queue.length < maxDirectories) queue.push(join(directory, name));
+    }
+  }
+  if (found.length === 0) return '';
+  return `; subdirectories are not read, so name one that has unit files: ${some(found, shownDirectories)}`;
+}
+
+function entriesOf(directory: string, tree: FileTree): DirectoryEntry[] {
+  try {
+    return tree
+      .list(directory)
+      .filter(({ name }) => !name.startsWith('.'))
+      .sort((a, b) => compareNames(a.name, b.name));
+  } catch {
+    // A directory that cannot be read is left out of the hint.
+    return [];
+  }
+}

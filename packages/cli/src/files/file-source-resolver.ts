@@ -1,0 +1,251 @@
+import { nullFor } from '@muster/client';
+import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
+import {
+  hostPaths,
+  pathBelow,
+  placeOf,
+  readSources,
+  treeOption,
+  writtenTree,
+} from '@muster/core/files';
+import type { Digest, FileSource } from '@muster/core/files';
+import type { PlacedOption } from '../directory/merge-options.ts';
+import type { FileLocation } from '../directory/problems.ts';
+import { displayPath, MissingSourceError, SourceError } from './local-tree.ts';
+import type { LocalTree } from './local-tree.ts';
+import { downloadCacheKey, MountPointAdder } from './mount-points.ts';
+import type { TreesByOptionIndex } from './mount-points.ts';
+import { FileSourceReader } from './source-reader.ts';
+import type { FileSourceOptions } from './source-reader.ts';
+
+/** Callbacks that receive the trees, errors and warnings found while sources are read. */
+interface SourceCallbacks {
+  readonly addTree: (tree: LocalTree) => void;
+  readonly refuse: (place: FileLocation, message: string) => void;
+  readonly warn: (place: FileLocation, message: string) => void;
+}
+
+interface PlacedFile {
+  readonly options: readonly PlacedOption[];
+}
+
+interface PlacedSource {
+  readonly source: FileSource;
+  /** The option in the unit file that names the source. */
+  readonly option: PlacedOption;
+}
+
+/** A placeholder digest for a tree that was not read. Such a text is checked but never stored. */
+const unknownDigest = '0'.repeat(64);
+
+/** Resolves the file sources of a unit to trees, whose digests go into `[X-Files]`. */
+export class FileSourceResolver {
+  readonly #reader: FileSourceReader;
+  readonly #findings: SourceCallbacks;
+  readonly #options: FileSourceOptions;
+  /** Caches the unit files that the cluster has stored, by unit name. */
+  readonly #stored = new Map<string, string | null>();
+  readonly #mountPoints = new MountPointAdder();
+
+  constructor(options: FileSourceOptions, findings: SourceCallbacks) {
+    this.#reader = new FileSourceReader(options);
+    this.#findings = findings;
+    this.#options = options;
+  }
+
+  /** Returns the lines of `[X-Files]`, each with the place of the line that names its source. */
+  async linesFor(unit: string, file: PlacedFile): Promise<PlacedOption[]> {
+    const sources = readSources(file).sources.flatMap((source) => {
+      const option = file.options[source.index];
+      return option === undefined ? [] : [{ source, option }];
+    });
+    if (await this.#isLeftToSystemd(unit, file, sources)) return [];
+    this.#refuseAmbiguous(file);
+    const trees = new Map<number, LocalTree | Digest>();
+    // Read URLs last, because their cache key includes mount points from the other sources.
+    for (const each of sources.toSorted(
+      (a, b) => Number(a.source.isUrl) - Number(b.source.isUrl),
+    )) {
+      const tree = await this.#refusing(each, () => this.#treeOf(file, each, trees));
+      trees.set(each.source.index, tree);
+    }
+    const lines: PlacedOption[] = [];
+    for (const each of sources) {
+      const { source, option } = each;
+      const tree = await this.#refusing(each, async () => {
+        const read = trees.get(source.index) ?? unknownDigest;
+        if (typeof read === 'string') return read;
+        const whole = this.#mountPoints.add(read, file, source, trees);
+        return this.#reader.unlessOnlyFinderDiffers(whole, unit, placeOf(source));
+      });
+      const isCredential = source.option === 'LoadCredential';
+      if (typeof tree !== 'string')
+        this.#findings.addTree({
+          ...tree,
+          isCredential: isCredential || source.option === 'EnvironmentFile',
+        });
+      if (typeof tree !== 'string' && isCredential) {
+        const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
+        this.#findings.warn(option, text);
+      }
+      if (typeof tree !== 'string')
+        for (const [line, text] of unrunnablePrograms(file, source, tree))
+          this.#findings.warn(line, text);
+      const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
+      lines.push({ ...treeOption({ ...source, digest }), path: option.path, line: option.line });
+    }
+    return lines;
+  }
+
+  async #refusing(
+    { option }: PlacedSource,
+    read: () => Promise<LocalTree | Digest>,
+  ): Promise<LocalTree | Digest> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof SourceError)) throw error;
+      for (const reason of error.reasons) this.#findings.refuse(option, reason);
+      return unknownDigest;
+    }
+  }
+
+  /**
+   * Decides whether a service's relative paths are left unresolved, with a warning. Earlier
+   * versions stored such paths, and systemd ignored them. That continues if the unit is stored that
+   * way or its files cannot be uploaded, unless the unit already has a tree in the cluster.
+   */
+  async #isLeftToSystemd(
+    unit: string,
+    file: PlacedFile,
+    sources: readonly PlacedSource[],
+  ): Promise<boolean> {
+    const wasIgnored = ({ source }: PlacedSource): boolean =>
+      /^(?:EnvironmentFile|LoadCredential)/.test(source.option) &&
+      writtenTree(file, source) === null;
+    if (quadletTypeIn(file) !== null || !sources.every(wasIgnored)) return false;
+    const stored = await this.#reader.storedTrees().catch(nullFor('older-version'));
+    const family = templateOf(unit) ?? unit;
+    const users = stored?.flatMap(({ usedBy }) => usedBy) ?? [];
+    const hasFiles = users.some(
+      (user) =>
+        (templateOf(user.unit) ?? user.unit) === family &&
+        sources.some(({ source }) => source.source === user.destination),
+    );
+    const missing = sources.filter((each) => this.#isMissing(each));
+    const cause = missing.length === sources.length ? missing[0] : missing.find(isRequired);
+    const canBring = stored !== null && (hasFiles || cause === undefined);
+    if (canBring && !(await this.#isUnchanged(unit, file))) return false;
+    for (const each of sources) {
+      const absent = (missing.includes(each) ? each : cause)?.source.source;
+      const why = stored === null ? 'musterd is too old for files' : `${absent} does not exist`;
+      this.#findings.warn(
+        each.option,
+        canBring
+          ? `this unit was stored without ${each.source.source}, so systemd ignores this line until the unit file changes`
+          : `${why}, so nothing is brought along for this line, and systemd ignores it`,
+      );
+    }
+    return true;
+  }
+
+  /**
+   * Checks if this exact text is stored, as upgrading musterctl must not restart or reject a unit.
+   */
+  async #isUnchanged(unit: string, file: PlacedFile): Promise<boolean> {
+    const { connect, isUnchanged } = this.#options;
+    if (connect === null || isUnchanged !== undefined) return isUnchanged ?? false;
+    const text = serializeUnitFile(file);
+    for (const name of [templateOf(unit) ?? unit, unit]) {
+      if (!this.#stored.has(name))
+        this.#stored.set(name, (await connect().unit(name))?.file ?? null);
+      if (this.#stored.get(name) === text) return true;
+    }
+    return false;
+  }
+
+  #isMissing({ source, option }: PlacedSource): boolean {
+    try {
+      const { origin } = this.#reader;
+      origin.find(origin.folderOf(option.path), source.source);
+      return false;
+    } catch (error) {
+      if (error instanceof SourceError) return error instanceof MissingSourceError;
+      throw error;
+    }
+  }
+
+  /** Rejects a relative path used from two directories, as the merged text cannot tell which. */
+  #refuseAmbiguous(file: PlacedFile): void {
+    const { origin } = this.#reader;
+    const firsts = new Map<string, PlacedOption>();
+    for (const { index, path, isRelative } of hostPaths(file)) {
+      const option = file.options[index];
+      if (!isRelative || option === undefined) continue;
+      const first = firsts.get(path) ?? option;
+      firsts.set(path, first);
+      if (origin.folderOf(first.path) === origin.folderOf(option.path)) continue;
+      const text = `${path} means another file in ${first.path}:${first.line}: rename one of the two`;
+      this.#findings.refuse(option, text);
+    }
+  }
+
+  /** Reads the tree of a source. Returns only a digest if reading it would need a cluster. */
+  async #treeOf(
+    file: PlacedFile,
+    placed: PlacedSource,
+    others: TreesByOptionIndex,
+  ): Promise<LocalTree | Digest> {
+    const { source, option } = placed;
+    const reader = this.#reader;
+    try {
+      const read = source.isUrl
+        ? await reader.readUrl(source, downloadCacheKey(file, source, others))
+        : await reader.readPath(source, reader.origin.folderOf(option.path));
+      for (const text of read?.warnings ?? []) this.#findings.warn(option, text);
+      return read?.tree ?? unknownDigest;
+    } catch (error) {
+      if (!(error instanceof MissingSourceError)) throw error;
+      const written = writtenTree(file, source);
+      if (written !== null) return this.#writtenTree(written, placed);
+      if (isRequired(placed)) throw error;
+      return reader.emptyFile(source.source);
+    }
+  }
+
+  /** Falls back to the tree named in `[X-Files]`, as in `cat` output, if the source is missing. */
+  async #writtenTree(digest: Digest, placed: PlacedSource): Promise<LocalTree | Digest> {
+    const { source } = placed.source;
+    const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
+    const tree = await this.#reader.storedTree(digest, source);
+    if (tree === null && this.#options.connect !== null) {
+      throw new SourceError(
+        `${source} does not exist, and the cluster does not have ${named}: put the files there`,
+      );
+    }
+    this.#findings.warn(placed.option, `${source} does not exist, so ${named} is used`);
+    return tree ?? digest;
+  }
+}
+
+/** Finds `Exec…=` programs without the executable bit. systemd would only report 203/EXEC. */
+function unrunnablePrograms(
+  { options }: PlacedFile,
+  { destination }: FileSource,
+  { manifest, label }: LocalTree,
+): [PlacedOption, string][] {
+  return options.flatMap((option) => {
+    const program = /^[-@:+!]*(\/\S+)/.exec(
+      option.name.startsWith('Exec') ? option.value : '',
+    )?.[1];
+    const path = program && destination ? pathBelow(destination, program) : null;
+    const entry = path === null ? undefined : manifest.entries.find((each) => each.path === path);
+    if (entry?.type !== 'file' || entry.isExecutable) return [];
+    return [[option, `${displayPath(label, entry.path)} is not executable: run chmod +x on it`]];
+  });
+}
+
+/** Every source is required, except an `EnvironmentFile=` with a leading `-`. */
+function isRequired({ source, option }: PlacedSource): boolean {
+  return source.option !== 'EnvironmentFile' || !option.value.startsWith('-');
+}

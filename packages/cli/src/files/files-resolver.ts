@@ -1,0 +1,122 @@
+import { locateOptions, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { isTreeOption, readSources } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
+import { mergeOptions } from '../directory/merge-options.ts';
+import type { PlacedOption } from '../directory/merge-options.ts';
+import { DirectoryError, formatProblem } from '../directory/problems.ts';
+import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+import type { FileSourceResolver } from './file-source-resolver.ts';
+import type { LocalTree, LocalTrees } from './local-tree.ts';
+import type { FileSourceOptions } from './source-reader.ts';
+import type * as Uploader from './upload-trees.ts';
+
+type Options = readonly PlacedOption[];
+
+/**
+ * Reads the sources that unit files name, and adds their digests as `[X-Files]`. Calls must not
+ * overlap. The code that reads sources is loaded only when a unit has any.
+ */
+export class FilesResolver {
+  readonly #options: FileSourceOptions;
+  readonly #trees = new Map<Digest, LocalTree>();
+  /** Keyed by message, to deduplicate what all instances of a template report. */
+  readonly #problems = new Map<string, DirectoryProblem>();
+  readonly #warnings = new Map<string, DirectoryProblem>();
+  /** Caches results by options array, which the instances of a template share. */
+  readonly #bound = new Map<Options, Options>();
+  #binder: FileSourceResolver | undefined;
+
+  constructor(options: FileSourceOptions) {
+    this.#options = options;
+  }
+
+  get problems(): readonly DirectoryProblem[] {
+    return [...this.#problems.values()];
+  }
+
+  get warnings(): readonly DirectoryProblem[] {
+    return [...this.#warnings.values()];
+  }
+
+  async unit(unit: DirectoryUnit): Promise<DirectoryUnit> {
+    const options = this.#bound.get(unit.options) ?? (await this.#bind(unit.name, unit.options));
+    this.#bound.set(unit.options, options);
+    if (options === unit.options) return unit;
+    return { ...unit, options, text: unit.text === null ? null : serializeUnitFile({ options }) };
+  }
+
+  /** Appends `[X-Files]` and preserves line numbers. A text with bad syntax is returned as is. */
+  async text(unit: string, path: string, text: string): Promise<string> {
+    const before = placedOptions(path, text);
+    const after = await this.#bind(unit, before);
+    if (after === before) return text;
+    const lines = text.split('\n');
+    for (const { line, value } of before.filter(isTreeOption))
+      lines.fill('', line - 1, line - 1 + value.split('\n').length);
+    return `${lines.join('\n')}\n\n${serializeUnitFile({ options: after.filter(isTreeOption) })}`;
+  }
+
+  /** Prints the warnings. @throws {DirectoryError} if a source was refused */
+  finish(): LocalTrees {
+    for (const line of this.#warnings.keys()) this.#options.terminal.printError(`warning: ${line}`);
+    if (this.#problems.size > 0) throw new DirectoryError(this.problems);
+    return this.#trees;
+  }
+
+  async #bind(unit: string, options: Options): Promise<Options> {
+    const own = options.filter((option) => !isTreeOption(option));
+    if (readSources({ options }).sources.length === 0)
+      return own.length === options.length ? options : own;
+    this.#binder ??= new (await import('./file-source-resolver.ts')).FileSourceResolver(
+      this.#options,
+      {
+        addTree: (tree) => this.#addTree(tree),
+        refuse: (place, message) => note(this.#problems, place, message),
+        warn: (place, message) => note(this.#warnings, place, message),
+      },
+    );
+    return mergeOptions([own, await this.#binder.linesFor(unit, { options })]);
+  }
+
+  #addTree(tree: LocalTree): void {
+    const { digest } = tree.manifest;
+    const first = this.#trees.get(digest) ?? tree;
+    const downloads = new Set([...(first.downloads ?? []), ...(tree.downloads ?? [])]);
+    const isCredential = first.isCredential === true || tree.isCredential === true;
+    this.#trees.set(digest, { ...first, downloads: [...downloads], isCredential });
+  }
+}
+
+/** Loads the upload code on demand, because most commands have no trees to send. */
+export function importTreeUploader(): Promise<typeof Uploader> {
+  return import('./upload-trees.ts');
+}
+
+/** Uploads the trees that the cluster lacks, if any, and then calls `store`. */
+export async function storeAfterTreeUpload<T>(
+  sender: Uploader.UploadContext,
+  trees: LocalTrees | undefined,
+  store: () => Promise<T>,
+): Promise<T> {
+  if (trees === undefined || trees.size === 0) return store();
+  return (await importTreeUploader()).uploadThenStore(sender, trees, store);
+}
+
+function note(
+  found: Map<string, DirectoryProblem>,
+  { path, line }: FileLocation,
+  message: string,
+): void {
+  const problem = { kind: 'invalid', path, line, message } as const;
+  found.set(formatProblem(problem), problem);
+}
+
+function placedOptions(path: string, text: string): Options {
+  try {
+    return mergeOptions([Array.from(locateOptions(text), (option) => ({ ...option, path }))]);
+  } catch (error) {
+    if (error instanceof UnitFileSyntaxError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,205 @@
+import { buffer } from 'node:stream/consumers';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
+import type { Digest, FileEntry, Selection } from '@muster/core/files';
+import { packFiles } from '@muster/files';
+import type { TreeStoredBody } from '@muster/protocol';
+import { OperationError } from '../args/errors.ts';
+import { pluralize, printable, sizeText } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { changedWhileReadMessage, SourceError } from './local-tree.ts';
+import type { LocalTree, LocalTrees } from './local-tree.ts';
+import { TransferProgress } from './transfer-progress.ts';
+
+/** For each tree, the files that the cluster lacks. */
+export type MissingFiles = ReadonlyMap<Digest, Selection>;
+
+export interface UploadContext {
+  readonly terminal: Terminal;
+  readonly client: ApiClient;
+  /** Whether the output format is text. Otherwise the summary goes to standard error. */
+  readonly isText: boolean;
+  readonly signal?: AbortSignal;
+  /** The missing files found while planning, reused to avoid uploading the manifests again. */
+  readonly missing?: MissingFiles | undefined;
+}
+
+/** The number of upload attempts. A retry is needed only after a race with a tree's removal. */
+const maxAttempts = 3;
+
+/** Returns the trees that the cluster needs uploaded, or whose URL it has not cached. */
+export async function treesNeedingUpload(
+  client: ApiClient,
+  trees: LocalTrees,
+): Promise<LocalTree[]> {
+  const records = await fetchIntactTrees(client);
+  return [...trees.values()].filter(({ manifest, downloads = [] }) => {
+    const known = records.get(manifest.digest);
+    return known === undefined || !downloads.every((key) => known.includes(key));
+  });
+}
+
+/** Returns the stored trees that need no upload, each with the cache keys of its URLs. */
+export async function fetchIntactTrees(client: ApiClient): Promise<Map<Digest, readonly string[]>> {
+  const safe = (await client.trees()).trees.filter(({ needsUpload }) => !needsUpload);
+  return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
+}
+
+/** Turns a 403 into null, because the `reader` role may plan but may not query trees. */
+export function nullIfForbidden(error: unknown): null {
+  if (error instanceof ApiError && error.status === 403) return null;
+  throw error;
+}
+
+/** Finds the files that an upload would send, and stores nothing. Finds none for a `reader`. */
+export async function findFilesToUpload(
+  client: ApiClient,
+  trees: LocalTrees,
+): Promise<{ bytes: number; missing: MissingFiles }> {
+  const sizes = new Map<string, number>();
+  const missing = new Map<Digest, Selection>();
+  for (const { manifest } of (await treesNeedingUpload(client, trees).catch(nullIfForbidden)) ??
+    []) {
+    const selection = await client.missingFiles(manifest);
+    missing.set(manifest.digest, selection);
+    for (const file of selectedFiles(manifest, selection)) sizes.set(contentOf(file), file.size);
+  }
+  return { bytes: [...sizes.values()].reduce((sum, size) => sum + size, 0), missing };
+}
+
+/** Returns the key by which a machine's store deduplicates files. */
+function contentOf({ sha256, isExecutable }: FileEntry): string {
+  return `${sha256} ${isExecutable}`;
+}
+
+/** Uploads the missing trees and calls `store`. Both are retried if a tree is reported missing. */
+export function uploadThenStore<T>(
+  sender: UploadContext,
+  trees: LocalTrees,
+  store: () => Promise<T>,
+): Promise<T> {
+  return whileMissing(async (isAgain) => {
+    // A retry sends all trees, because the cluster's list of trees may be stale.
+    if (isAgain) await sendAll({ ...sender, missing: undefined }, [...trees.values()]);
+    else await sendAll(sender, await treesToSend(sender, trees));
+    return store();
+  });
+}
+
+/** Picks the trees to upload, including recorded ones that turn out to be unreadable. */
+async function treesToSend(sender: UploadContext, trees: LocalTrees): Promise<LocalTree[]> {
+  const unsent = new Set(await treesNeedingUpload(sender.client, trees));
+  for (const tree of trees.values()) {
+    if (!unsent.has(tree) && !(await isOnSomeDisk(sender, tree))) unsent.add(tree);
+  }
+  return [...unsent];
+}
+
+async function isOnSomeDisk(
+  { client, signal }: UploadContext,
+  { manifest }: LocalTree,
+): Promise<boolean> {
+  const nothing = selectFiles(manifest, () => false);
+  try {
+    await buffer(client.readTree(manifest.digest, nothing, signal));
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError) return error.code === 'busy';
+    throw error;
+  }
+}
+
+async function whileMissing<T>(attempt: (isAgain: boolean) => Promise<T>): Promise<T> {
+  for (let number = 1; ; number += 1) {
+    try {
+      return await attempt(number > 1);
+    } catch (error) {
+      if (number === maxAttempts || !isTreeMissing(error)) throw error;
+    }
+  }
+}
+
+function isTreeMissing(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return false;
+  return [error, ...error.units].some(({ code }) => code === 'tree-missing');
+}
+
+async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Promise<void> {
+  if (trees.length === 0) return;
+  const { terminal, client, isText, missing, signal } = sender;
+  const progress = new TransferProgress(terminal);
+  const results: Sent[] = [];
+  const contents = new Set<string>();
+  try {
+    for (const tree of trees) {
+      const { manifest } = tree;
+      const planned = missing?.get(manifest.digest);
+      const isCurrent =
+        planned !== undefined &&
+        !selectedFiles(manifest, planned).some((file) => contents.has(contentOf(file)));
+      const sent = await whileMissing(async (isAgain) => {
+        const selection =
+          isCurrent && !isAgain ? planned : await client.missingFiles(manifest, signal);
+        return sendTree(sender, tree, selection, progress);
+      }).catch((error: unknown) => explain(error, tree));
+      results.push(sent);
+      for (const file of sent.files) contents.add(contentOf(file));
+    }
+  } finally {
+    progress.close();
+  }
+  const bytes = results.reduce((sum, each) => sum + each.bytes, 0);
+  const machines = pluralize(Math.min(...results.map((each) => each.machines)), 'machine');
+  const line = `${bytes === 0 ? '' : `Sent ${sizeText(bytes)}. `}The files are on ${machines}.`;
+  if (isText) terminal.print(line);
+  else terminal.printError(line);
+  for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
+    terminal.printError(printable(`warning: ${warning}`));
+}
+
+type Sent = TreeStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
+
+async function sendTree(
+  { client, signal }: UploadContext,
+  { manifest, read, label, downloads = [] }: LocalTree,
+  selection: Selection,
+  progress: TransferProgress,
+): Promise<Sent> {
+  const files = selectedFiles(manifest, selection);
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  let done = 0;
+  const timer = setInterval(() => {
+    progress.show(
+      done < bytes
+        ? `Sending ${label} (${sizeText(done)} of ${sizeText(bytes)})`
+        : `Waiting until the keepers have stored ${label}`,
+    );
+  }, 200);
+  try {
+    // A generator defers packing to the first read, so a rejected request leaves no work running.
+    const chunks = (async function* () {
+      yield* packFiles(files, read, (count) => (done = count));
+    })();
+    const stored = await client.putTree(manifest, { selection, chunks }, { downloads, signal });
+    return { ...stored, bytes, files };
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+function explain(error: unknown, { label }: LocalTree): never {
+  if (error instanceof UnreachableError) {
+    throw new UnreachableError(
+      `${error.message}; no unit was changed, and the same command goes on sending ${printable(label)}`,
+    );
+  }
+  if (error instanceof FilesMismatchError)
+    throw new OperationError(printable(changedWhileReadMessage(label, error.path ?? '')), {
+      cause: error,
+    });
+  if (error instanceof SourceError) throw new OperationError(printable(error.message));
+  if (error instanceof ApiError && error.status !== 503)
+    throw new OperationError(printable(`cannot send ${label}: ${error.message}`), { cause: error });
+  throw error;
+}

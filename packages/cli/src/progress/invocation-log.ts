@@ -1,0 +1,90 @@
+import type { ApiClient } from '@muster/client';
+import { printable, shorten } from '../output/plain-text.ts';
+
+/** Identifies one systemd invocation of a unit, which may have left that machine since. */
+interface UnitInvocation {
+  readonly unit: string;
+  readonly machine: string;
+  readonly invocationId: string;
+}
+
+/** Returns a field of a journal entry. */
+type Entry = (name: string) => string | null;
+
+const idFields = ['_SYSTEMD_INVOCATION_ID', 'INVOCATION_ID', 'USER_INVOCATION_ID'];
+const shownLines = 10;
+/** More lines are fetched than shown, because systemd's own messages are filtered out. */
+const fetchedLines = 30;
+const journalTimeoutMs = 5000;
+const maxWidth = 500;
+
+/**
+ * Fetches the last log lines of a unit invocation, such as `web[812]: no such column`. They only
+ * add detail to a failure report, so the result is empty if the machine does not respond quickly,
+ * or if the user may not read journals.
+ */
+export async function fetchInvocationLog(
+  client: Pick<ApiClient, 'journal'>,
+  { unit, machine, invocationId }: UnitInvocation,
+): Promise<string[]> {
+  const signal = AbortSignal.timeout(journalTimeoutMs);
+  const read = async (which: { invocation: string } | Span): Promise<Entry[]> => {
+    const query = { machine, lines: fetchedLines, output: 'json', ...which };
+    const pieces: Uint8Array[] = [];
+    for await (const piece of client.journal(unit, query, signal)) pieces.push(piece);
+    return Buffer.concat(pieces).toString().split('\n').filter(Boolean).map(parseEntry);
+  };
+  try {
+    // Filter again here, because an older musterd ignores the `invocation` parameter.
+    const entries = (await read({ invocation: invocationId })).filter((entry) =>
+      idFields.some((name) => entry(name) === invocationId),
+    );
+    const lines = entries.flatMap(linesOf);
+    if (lines.length > 0 || entries.length === 0) return lines.slice(-shownLines);
+    // Fall back to a time range: journald cannot tag the output of a process that exited quickly.
+    return (await read(spanAround(entries)))
+      .filter((entry) => idFields.every((name) => entry(name) === null))
+      .flatMap(linesOf)
+      .slice(-shownLines);
+  } catch {
+    return [];
+  }
+}
+
+interface Span {
+  readonly since: string;
+  readonly until: string;
+}
+
+/** Returns the entries' time range, padded by a second as journald may reorder messages. */
+function spanAround(entries: readonly Entry[]): Span {
+  const seconds = entries.map((entry) => Number(entry('__REALTIME_TIMESTAMP')) / 1e6);
+  return {
+    since: `@${(Math.min(...seconds) - 1).toFixed(3)}`,
+    until: `@${(Math.max(...seconds) + 1).toFixed(3)}`,
+  };
+}
+
+/** Indents, truncates and sanitizes journal lines for printing below a failure. */
+export function indentLogLines(lines: readonly string[]): string[] {
+  return lines.map((line) => `  ${printable(shorten(line.replaceAll('\t', '  '), maxWidth))}`);
+}
+
+function parseEntry(line: string): Entry {
+  const entry: unknown = JSON.parse(line);
+  const fields = new Map<string, unknown>(Object.entries(entry ?? {}));
+  return (name) => {
+    const value = fields.get(name);
+    // journalctl gives a field with control characters as a list of bytes.
+    if (Array.isArray(value)) return Buffer.from(value.map(Number)).toString();
+    return typeof value === 'string' ? value : null;
+  };
+}
+
+function linesOf(entry: Entry): string[] {
+  const name = entry('SYSLOG_IDENTIFIER') ?? entry('_COMM') ?? 'unknown';
+  const pid = entry('_PID');
+  if (pid === '1') return [];
+  const lines = (entry('MESSAGE') ?? '(a line that is too long)').trimEnd().split('\n');
+  return lines.map((line) => `${name}${pid === null ? '' : `[${pid}]`}: ${line}`);
+}

@@ -1,0 +1,95 @@
+import type { ApiClient } from '@muster/client';
+import type { RolloutBody } from '@muster/protocol';
+import { FailureLogCache, stuckMessage } from './failure-logs.ts';
+
+const invocationId = 'a'.repeat(32);
+const reason = 'GET http://10.32.0.13:8080/up: 500, for 30s (CheckStartSec=)';
+const row = { to: 'launched', machines: ['m1'], reason: null, hasLastGoodFile: true } as const;
+
+function stuck(state: 'done' | 'failed'): RolloutBody {
+  const rollback = { state, reason: state === 'failed' ? '1/FAILURE' : null };
+  const failure = { machine: 'm1', invocationId, code: 'unhealthy', rollback };
+  const first = { unit: 'web@1.service', to: 'launched', machines: ['m1'], reason } as const;
+  return {
+    revision: 10,
+    project: 'shop',
+    number: 3,
+    origin: { by: 'root' },
+    subject: null,
+    restores: null,
+    state: 'stuck',
+    why: `web@1.service: ${reason}`,
+    stuckAt: { code: 'failed', unit: 'web@1.service' },
+    since: null,
+    completed: [2],
+    units: [
+      { ...(state === 'done' ? row : {}), ...first, state: 'failed', failure },
+      { ...row, unit: 'web@2.service', state: 'waiting' },
+      { ...row, unit: 'web@3.service', state: 'waiting' },
+    ],
+  };
+}
+
+const entry = (MESSAGE: unknown, more = {}): object => ({
+  MESSAGE,
+  SYSLOG_IDENTIFIER: 'web',
+  _PID: '812',
+  _SYSTEMD_INVOCATION_ID: invocationId,
+  ...more,
+});
+
+function journalOf(entries: readonly object[]): Pick<ApiClient, 'journal'> {
+  return {
+    async *journal() {
+      for (const each of entries) yield Buffer.from(`${JSON.stringify(each)}\n`);
+    },
+  };
+}
+
+const report = (client: Pick<ApiClient, 'journal'>, rollout = stuck('done')): Promise<string[]> =>
+  new FailureLogCache(client).report(rollout, (id) => id);
+
+test('a failure has the lines of its own run, and they cannot steer the terminal', async () => {
+  const client = journalOf([
+    entry([...Buffer.from('no \u001b[2Jprice\nerror: forged')]),
+    entry('Stopped web.', { _PID: '1', SYSLOG_IDENTIFIER: 'systemd' }),
+    entry('listening', { _SYSTEMD_INVOCATION_ID: 'b'.repeat(32) }),
+  ]);
+  expect(await report(client)).toEqual([
+    `Unit web@1.service failed on m1: ${reason}`,
+    '  web[812]: no \\x1b[2Jprice',
+    '  web[812]: error: forged',
+    'Unit web@1.service is back on its last good file',
+  ]);
+});
+
+test('JSON gets the last 10 lines', async () => {
+  const numbers = Array.from({ length: 12 }, (_, i) => String(i));
+  const runs = new FailureLogCache(journalOf(numbers.map((each) => entry(each))));
+  expect((await runs.added(stuck('done'))).units[0]?.failure).toMatchObject({
+    lines: numbers.slice(2).map((each) => `web[812]: ${each}`),
+  });
+});
+
+test('a machine that does not answer costs only the lines', async () => {
+  const silent: Pick<ApiClient, 'journal'> = {
+    async *journal(_name, _query, signal) {
+      yield await new Promise<Uint8Array>((_, reject) => {
+        signal?.addEventListener('abort', () => reject(new Error('aborted')));
+      });
+    },
+  };
+  expect(await report(silent, stuck('failed'))).toEqual([
+    `Unit web@1.service failed on m1: ${reason}`,
+    'Unit web@1.service fails with its last good file as well: 1/FAILURE',
+  ]);
+});
+
+test('the last line says what runs, and how to go on', () => {
+  expect(stuckMessage(stuck('done'), 'musterctl', false)).toBe(
+    'shop is stuck at revision 3: web@1.service failed its check; web@{1..3}.service run their last good file. Correct it, or: musterctl rollout undo shop. If the file is not to blame: musterctl rollout retry shop',
+  );
+  expect(stuckMessage(stuck('failed'), 'musterctl', true)).toContain(
+    'web@1.service fails with its last good file as well; web@{2,3}.service run their last good file. Correct it, or: musterctl rollout undo --prune shop',
+  );
+});

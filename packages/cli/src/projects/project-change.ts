@@ -1,0 +1,110 @@
+import { maxProjectUnits, templateOf } from '@muster/core';
+import type { ProjectRequest } from '@muster/protocol';
+import { OperationError, UsageError } from '../args/errors.ts';
+import type { Context } from '../connection/context.ts';
+import { locationOfMergedLine } from '../directory/merge-options.ts';
+import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
+import { readUnitDirectories } from '../directory/read-directory.ts';
+import type { DirectoryUnit, UnitDirectory } from '../directory/read-directory.ts';
+import { FilesResolver } from '../files/files-resolver.ts';
+import type { FileSourceOptions } from '../files/source-reader.ts';
+import { findLineOfMessage } from '../units/verify-unit.ts';
+import { unknownLocation } from './located-plan.ts';
+import type { FileLocator } from './located-plan.ts';
+import { diffOptionValues } from './option-lines.ts';
+import type { ProjectChange } from './plan-project.ts';
+import { projectRequestFlags } from './project-options.ts';
+import type { PlanOptions } from './project-options.ts';
+
+/** Reads unit directories and their git commit, and builds the project request for them. */
+export async function readProjectChange(
+  { terminal, connect }: Context,
+  paths: readonly string[],
+  options: PlanOptions,
+): Promise<ProjectChange> {
+  const [commit, directory] = await Promise.all([
+    readCheckedOutCommit(paths),
+    readUnitDirectories(paths),
+  ]);
+  const change = await buildProjectChange(directory, commit, options, { terminal, connect });
+  if (commit === null || change.trees === undefined) return change;
+  const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
+  const request = {
+    ...change.request,
+    commit: await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources),
+  };
+  return { ...change, request };
+}
+
+/** Builds the project request for parsed directories, and reads the sources that units name. */
+export async function buildProjectChange(
+  directory: UnitDirectory,
+  commit: NonNullable<ProjectRequest['commit']> | null,
+  options: PlanOptions,
+  reading: Omit<FileSourceOptions, 'isProject'>,
+): Promise<ProjectChange> {
+  const flags = projectRequestFlags(options);
+  const project = options.project ?? directory.project;
+  if (project === null) {
+    throw new UsageError(
+      'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
+    );
+  }
+  if (directory.units.length > maxProjectUnits) {
+    throw new OperationError(
+      `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
+    );
+  }
+  const binder = new FilesResolver({ ...reading, isProject: true });
+  const bound: DirectoryUnit[] = [];
+  for (const unit of directory.units) bound.push(await binder.unit(unit));
+  const trees = binder.finish();
+  const request = {
+    units: requestedUnits(bound),
+    ...flags,
+    ...(commit === null ? {} : { commit }),
+  };
+  const change = { project, request, locator: directoryLocator(bound) };
+  return trees.size === 0 ? change : { ...change, trees };
+}
+
+export function requestedUnits(
+  units: readonly DirectoryUnit[],
+): NonNullable<ProjectRequest['units']> {
+  return units.map(({ name, text, desiredState, isCounted }) => ({
+    name,
+    desiredState,
+    ...(text === null ? {} : { file: text }),
+    ...(isCounted ? { isCounted } : {}),
+  }));
+}
+
+function directoryLocator(units: readonly DirectoryUnit[]): FileLocator {
+  const byName = new Map(units.map((unit) => [unit.name, unit]));
+  // An instance that is not in the directory, such as one added by hand, maps to its template.
+  const find = (name: string): DirectoryUnit | undefined =>
+    byName.get(name) ?? byName.get(templateOf(name) ?? '');
+  return {
+    ofLine: (name, line) => {
+      const unit = find(name);
+      return unit === undefined ? unknownLocation : locationOfMergedLine(unit, line);
+    },
+    ofMessage: (name, message) => {
+      const { options = [], path = null } = find(name) ?? {};
+      // Pass option indexes as line numbers, because real line numbers repeat across merged files.
+      const index = findLineOfMessage(
+        message,
+        options.map((option, line) => ({ ...option, line })),
+      );
+      return options[index ?? -1] ?? { path, line: null };
+    },
+    ofOption: (unit, { section, name, before, after }) => {
+      const { start, come } = diffOptionValues(before, after);
+      const all = find(unit)?.options.filter(
+        (each) => each.section === section && each.name === name,
+      );
+      const first = come.length === 0 ? undefined : all?.[start];
+      return first === undefined ? unknownLocation : { path: first.path, line: first.line };
+    },
+  };
+}

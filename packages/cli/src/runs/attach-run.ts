@@ -1,0 +1,159 @@
+import { ApiError, openRemoteRun, UnreachableError } from '@muster/client';
+import type { RemoteResult, RemoteRun, RunChannel } from '@muster/client';
+import { messageOf, printable } from '@muster/core';
+import type { RunRequest } from '@muster/core';
+import type { RunPlaceBody } from '@muster/protocol';
+import { exitStatus } from '../args/errors.ts';
+import { fileProblem } from '../args/file-problem.ts';
+import type { Context } from '../connection/context.ts';
+import { attachRawTerminal, forwardStdinToRun, printRunOutput } from './local-streams.ts';
+import { exitOfRunResult, unknownExitStatus } from './run-exit.ts';
+import type { RunExit } from './run-exit.ts';
+
+const attachMs = 60_000;
+const pauseMs = 500;
+const brokenPipeStatus = 141;
+
+/**
+ * Starts a run, and connects this process's streams and signals to it until it ends.
+ * @throws {ApiError | UnreachableError} only if nothing was started
+ */
+export async function startAndAttachRun(
+  context: Context,
+  place: RunPlaceBody,
+  request: RunRequest,
+): Promise<RunExit> {
+  const channel = await context.connect().connectRun(place);
+  return new Attendant(context, place, request).attend(channel);
+}
+
+class Attendant {
+  readonly #context: Context;
+  readonly #place: RunPlaceBody;
+  readonly #request: RunRequest;
+  /** Whether the run continues after the connection is lost, as jobs and --nohup do. */
+  readonly #outlives: boolean;
+  #run: RemoteRun | null = null;
+  #wantsStop = false;
+  /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
+  #isGuest = false;
+
+  constructor(context: Context, place: RunPlaceBody, request: RunRequest) {
+    this.#context = context;
+    this.#place = place;
+    this.#request = request;
+    this.#outlives = request.nohup === true || request.work.type === 'job';
+  }
+
+  async attend(channel: RunChannel): Promise<RunExit> {
+    const signals = this.#outlives ? ['SIGINT'] : ['SIGINT', 'SIGTERM'];
+    for (const signal of signals) process.on(signal, this.#onSignal);
+    process.stdout.prependListener('error', this.#onOutputError);
+    try {
+      let result = await this.#begin(channel);
+      // Also reconnect to deliver a stop request, because Ctrl-C kills the tunnel's ssh too.
+      while (result.type === 'lost' && (this.#outlives || this.#wantsStop)) {
+        this.#say(`warning: ${this.#lostContact(result.reason)}; trying to attach again`);
+        result = await this.#attachAgain();
+      }
+      if (result.type !== 'lost') return exitOfRunResult(result);
+      const reason = `${this.#lostContact(result.reason)}, which stops the run`;
+      return exitOfRunResult({ type: 'unknown', reason });
+    } finally {
+      for (const signal of signals) process.off(signal, this.#onSignal);
+    }
+  }
+
+  async #begin(channel: RunChannel): Promise<RemoteResult> {
+    let run: RemoteRun;
+    try {
+      run = await openRemoteRun(channel, this.#request);
+    } catch (error) {
+      const isRefused =
+        error instanceof ApiError && error.code !== 'run-lost' && error.status !== 500;
+      return { type: isRefused ? 'not-started' : 'lost', reason: messageOf(error) };
+    }
+    const { work, terminal, unit } = this.#request;
+    this.#isGuest = !run.isNew;
+    const how = work.type === 'job' ? '' : `, as a copy of ${unit}`;
+    this.#say(
+      `${run.unit} ${run.isNew ? 'runs' : 'is already running'} on ${this.#place.hostname}${how}`,
+    );
+    if (this.#outlives) return this.#follow(run);
+    const takeBack = terminal === undefined ? null : attachRawTerminal(run);
+    forwardStdinToRun(run).catch((error: unknown) => {
+      if (this.#run !== run) return;
+      this.#say(`error: cannot read the input: ${messageOf(error)}`);
+      run.stop();
+    });
+    try {
+      return await this.#follow(run);
+    } finally {
+      takeBack?.();
+      process.stdin.destroy();
+    }
+  }
+
+  async #follow(run: RemoteRun): Promise<RemoteResult> {
+    this.#run = run;
+    if (this.#wantsStop && this.#isGuest) this.#leave();
+    if (this.#wantsStop) run.stop();
+    await printRunOutput(run);
+    this.#run = null;
+    return run.result;
+  }
+
+  async #attachAgain(): Promise<RemoteResult> {
+    const signal = AbortSignal.timeout(attachMs);
+    let why = 'there was no answer';
+    while (!signal.aborted) {
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      try {
+        const channel = await this.#context.connect().connectRun(this.#place, signal);
+        return await this.#follow(
+          await openRemoteRun(channel, { ...this.#request, attachOnly: true }),
+        );
+      } catch (error) {
+        if (!signal.aborted) why = messageOf(error);
+        if (!isRetryable(error)) break;
+      }
+    }
+    return { type: 'unknown', reason: this.#lostContact(why) };
+  }
+
+  #onSignal = (): void => {
+    if (this.#wantsStop || this.#isGuest) this.#leave();
+    this.#wantsStop = true;
+    this.#run?.stop();
+    this.#say('stopping the run; a second Ctrl-C ends only the waiting');
+  };
+
+  /** Exits with 141 on a broken pipe. The usual status 0 would claim that the run succeeded. */
+  #onOutputError = (error: NodeJS.ErrnoException): void => {
+    if (error.code === 'EPIPE' || error.code === 'ECONNRESET') process.exit(brokenPipeStatus);
+    this.#say(`error: cannot write the output: ${fileProblem(error).text}`);
+    process.exit(unknownExitStatus);
+  };
+
+  /** Exits at once without waiting for the run, since unread output would keep Node alive. */
+  #leave(): never {
+    this.#say(`the run may go on: "musterctl run --stop ${this.#request.unit}" stops it`);
+    process.exit(exitStatus.interrupted);
+  }
+
+  #lostContact(why: string): string {
+    return `contact with the run on ${this.#place.hostname} is lost (${why})`;
+  }
+
+  #say(line: string): void {
+    this.#context.terminal.printError(printable(line));
+  }
+}
+
+/**
+ * Checks if attaching can be retried. The error `attached` ends once the old connection is gone.
+ */
+function isRetryable(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return error instanceof UnreachableError;
+  return error.status >= 500 || error.code === 'attached' || error.code === 'going-down';
+}

@@ -1,0 +1,50 @@
+import { createHash } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { ProjectRequest } from '@muster/protocol';
+
+/** The result of reading a commit. */
+export interface CommitContent {
+  readonly commit: string;
+  readonly project: string;
+  readonly units: NonNullable<ProjectRequest['units']>;
+  /** The hash of `units`. */
+  readonly hash: string;
+}
+
+/**
+ * Caches the last commit in the unit's `CacheDirectory=`, so that a sync without a new commit
+ * fetches nothing. Only the cluster knows what was applied, so losing the cache just costs a fetch.
+ */
+export class CommitCache {
+  readonly #file: string | null;
+
+  /** @param settings - the cache key: all options that affect what is read from a commit */
+  constructor(settings: unknown) {
+    const [directory = ''] = (process.env['CACHE_DIRECTORY'] ?? '').split(':');
+    this.#file = directory === '' ? null : path.join(directory, `sync-${hashJson(settings)}.json`);
+  }
+
+  load(): CommitContent | null {
+    try {
+      if (this.#file === null) return null;
+      const content = JSON.parse(readFileSync(this.#file, 'utf8')) as CommitContent;
+      return content.hash === hashJson(content.units) ? content : null;
+    } catch {
+      return null;
+    }
+  }
+
+  save(content: CommitContent): void {
+    try {
+      // Only the owner may read the cache, because unit files may contain secrets.
+      if (this.#file !== null) writeFileSync(this.#file, JSON.stringify(content), { mode: 0o600 });
+    } catch {
+      // Without the cache, the next sync simply fetches the commit again.
+    }
+  }
+}
+
+export function hashJson(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex');
+}

@@ -1,0 +1,49 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  generatorInput,
+  generatorPaths,
+  generatorRefusal,
+  mayBeQuadlet,
+  parseUnitFile,
+} from '@muster/core';
+
+/**
+ * Validates Quadlet files with the local podman generator, once for each distinct text.
+ * @param texts - pairs of unit name and text
+ * @returns the error for each rejected unit; empty if there is no generator
+ */
+export function checkQuadlets(texts: Iterable<readonly [string, string]>): Map<string, string> {
+  const refusals = new Map<string, string>();
+  const asked = new Set<string>();
+  for (const [unit, text] of texts) {
+    if (!mayBeQuadlet(text) || asked.has(text)) continue;
+    asked.add(text);
+    const generator = generatorPaths('system').find((path) => existsSync(path));
+    if (generator === undefined) break;
+    try {
+      const refusal = refusalOf(generator, generatorInput(parseUnitFile(text), unit));
+      if (refusal !== null) refusals.set(unit, refusal);
+    } catch {
+      // Ignore errors: other checks report bad syntax, and the target machine validates again.
+    }
+  }
+  return refusals;
+}
+
+function refusalOf(generator: string, files: ReadonlyMap<string, string>): string | null {
+  const directory = mkdtempSync(join(tmpdir(), 'muster-quadlet-'));
+  try {
+    for (const [name, text] of files) writeFileSync(join(directory, name), text);
+    const { status, stderr } = spawnSync(generator, ['-no-kmsg-log', join(directory, 'out')], {
+      env: { QUADLET_UNIT_DIRS: directory },
+      encoding: 'utf8',
+      timeout: 10_000,
+    });
+    return status === 1 ? generatorRefusal(stderr, directory) : null;
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}

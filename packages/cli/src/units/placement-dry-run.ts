@@ -1,0 +1,124 @@
+import { summarizeRefusals } from '@muster/core';
+import type { UnitsPlannedBody } from '@muster/protocol';
+import { OperationError } from '../args/errors.ts';
+import type { Context } from '../connection/context.ts';
+import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
+import { jsonOrYamlItemPrinter } from '../output/print-data.ts';
+import { sendUnits } from './submit-units.ts';
+import type { LaunchOptions } from './submit-units.ts';
+
+type Planned = UnitsPlannedBody['units'][number];
+type Other = UnitsPlannedBody['others'][number];
+
+/**
+ * The object that `-o json` prints for each unit, on one line. `leaves` is set only for units that
+ * would have to make room, not for those on the command line.
+ */
+interface PlanReport {
+  readonly unit: string;
+  readonly result: 'launched' | 'loaded' | 'pending' | 'moved' | 'destroyed';
+  /** The ids of the machines where the unit would be. For `moved` units, only the new ones. */
+  readonly machines: readonly string[];
+  readonly leaves?: readonly string[];
+  readonly reason: string;
+}
+
+interface PlanRequest {
+  readonly args: readonly string[];
+  readonly desiredState: 'loaded' | 'launched';
+  /** The names of units that would be destroyed; none if absent. */
+  readonly destroy?: readonly string[];
+  readonly options: LaunchOptions;
+}
+
+/**
+ * Prints where units would be placed, and which other units would have to move.
+ * @throws {OperationError} if a unit would have no machine, because a real start would fail, too
+ */
+export async function printPlacementDryRun(
+  context: Context,
+  { args, desiredState, destroy = [], options }: PlanRequest,
+): Promise<void> {
+  const client = context.connect();
+  const submission = { ...options, args, desiredState };
+  const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, (units) =>
+    client.planUnits({ units, destroy }),
+  );
+  const named = answer.units.filter(({ name }) => !storedOnly.has(name));
+  const { others } = answer;
+  const stateOf = (name: string) => (loadedOnly.has(name) ? 'loaded' : desiredState);
+  const { terminal } = context;
+  const { output } = options;
+  if (output === 'json' || output === 'yaml') {
+    const print = await jsonOrYamlItemPrinter(terminal, output);
+    for (const name of destroy) print(removalOf(name));
+    for (const each of named) print(reportOf(each, stateOf(each.name)));
+    for (const each of others) print(moveOf(each));
+  } else {
+    for (const name of destroy) {
+      terminal.print(output === 'name' ? name : `Unit ${name} would be destroyed`);
+    }
+    const machineOf = machineLabeler(await client.machines(), false);
+    for (const each of named) {
+      const text = withMachineLabels(textOf(each, machineOf), machineOf);
+      if (isPending(each)) terminal.printError(text);
+      else terminal.print(output === 'name' ? each.name : text);
+    }
+    for (const each of output === 'name' ? [] : others) {
+      terminal.print(withMachineLabels(otherText(each, machineOf), machineOf));
+    }
+  }
+  const unplaced = named.filter(isPending).length;
+  if (unplaced > 0) {
+    throw new OperationError(`${unplaced} of ${named.length} units would be on no machine`);
+  }
+}
+
+function isPending({ explanation: { status } }: Planned): boolean {
+  return status !== 'placed';
+}
+
+function whyPending({ reason, machines }: Planned['explanation']): string {
+  const refusals = summarizeRefusals(machines.filter(({ verdict }) => verdict === 'refuses'));
+  return refusals === '' ? reason : `${reason}: ${refusals}`;
+}
+
+function textOf({ name, explanation }: Planned, machineOf: (id: string) => string): string {
+  const { status, reason, machines } = explanation;
+  if (status !== 'placed') return `Unit ${name} would be on no machine: ${whyPending(explanation)}`;
+  const taken = machines.filter(({ verdict }) => verdict === 'takes');
+  const [first, ...others] = taken.length === 0 ? machines : taken;
+  if (first === undefined) return `Unit ${name} would be on no machine: ${reason}`;
+  const where = others.length === 0 ? machineOf(first.machine) : `${others.length + 1} machines`;
+  if (taken.length === 0) return `Unit ${name} would stay on ${where}`;
+  return `Unit ${name} would go to ${where}: ${first.reason}`;
+}
+
+/** Describes the move of a unit that the command line does not name. */
+function otherText(
+  { unit, leaves, takes, reason }: Other,
+  machineOf: (id: string) => string,
+): string {
+  const list = (ids: readonly string[]): string => ids.map(machineOf).join(', ');
+  const left = leaves.length === 0 ? '' : ` leave ${list(leaves)}`;
+  if (takes.length === 0) return `Unit ${unit} would${left}: ${reason}`;
+  const gone = left === '' ? ' go to' : `${left} for`;
+  return `Unit ${unit} would${gone} ${list(takes)}: ${reason}`;
+}
+
+function reportOf({ name, explanation }: Planned, desiredState: 'loaded' | 'launched'): PlanReport {
+  const { status, reason, machines } = explanation;
+  if (status !== 'placed') {
+    return { unit: name, result: 'pending', machines: [], reason: whyPending(explanation) };
+  }
+  const ids = machines.map(({ machine }) => machine);
+  return { unit: name, result: desiredState, machines: ids, reason };
+}
+
+function moveOf({ unit, leaves, takes, reason }: Other): PlanReport {
+  return { unit, result: 'moved', machines: takes, leaves, reason };
+}
+
+function removalOf(unit: string): PlanReport {
+  return { unit, result: 'destroyed', machines: [], reason: 'it is one too many' };
+}

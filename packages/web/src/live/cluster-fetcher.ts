@@ -1,0 +1,126 @@
+import { ListCopy, rowKeys } from '@muster/protocol';
+import type {
+  ClusterBody,
+  DrainBody,
+  MachineBody,
+  MachinesBody,
+  StatesBody,
+  UnitBody,
+  UnitsBody,
+  UnitStateBody,
+  UpdatesBody,
+} from '@muster/protocol';
+import type { ClusterResponses } from '../model/cluster.ts';
+import { hasHttpStatus, requestJson } from './requests.ts';
+
+/** The most drains whose progress is fetched, because each one costs a request. */
+const maxDrains = 8;
+
+/** How long the list of OS updates is cached. It is large, with one row per machine. */
+const updatesMaxAgeMs = { busy: 1500, idle: 30_000 };
+
+const othersMaxAgeMs = 15_000;
+
+/** Fetches all API data that the page shows. Long lists are fetched incrementally. */
+export class ClusterFetcher {
+  readonly #machines = new ListCopy<MachineBody>(rowKeys.machines);
+  readonly #units = new ListCopy<UnitBody>(rowKeys.units);
+  readonly #states = new ListCopy<UnitStateBody>(rowKeys.states);
+  #updates: UpdatesBody = { revision: 0, groups: [], machines: [] };
+  #updatesDueAt = 0;
+  #others: Pick<ClusterResponses, 'units' | 'machines'> = { units: [], machines: [] };
+  #othersDueAt = 0;
+
+  /** The oldest etcd revision among the last responses, not counting the list of OS updates. */
+  revision = 0;
+
+  get updatesRevision(): number {
+    return this.#updates.revision;
+  }
+
+  expireUpdates(): void {
+    this.#updatesDueAt = 0;
+  }
+
+  /**
+   * @param revision - the responses must be at least this new
+   * @param isOnlyStates - true if only unit states have changed, so that the lists of units and
+   *   machines need not be fetched again
+   */
+  async read(revision: number, isOnlyStates: boolean): Promise<ClusterResponses> {
+    const query = `?afterRevision=${revision}`;
+    const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
+    const [states, others, summary, { projects }, causes, updates] = await Promise.all([
+      requestJson<StatesBody>(`v1/states${query}&since=${this.#states.revision}`),
+      keepsOthers
+        ? null
+        : Promise.all([
+            requestJson<UnitsBody>(`v1/units${query}&since=${this.#units.revision}`),
+            requestJson<MachinesBody>(`v1/machines${query}&since=${this.#machines.revision}`),
+          ]),
+      requestJson<ClusterBody>(`v1/cluster${query}`),
+      fetchIfKnown<Pick<ClusterResponses, 'projects'>>(`v1/projects${query}`, { projects: [] }),
+      fetchIfKnown<ClusterResponses['causes']>(`v1/causes${query}`, null),
+      this.#readUpdates(query),
+    ]);
+    if (others !== null) this.#takeOthers(...others);
+    this.revision = Math.min(
+      ...[this.#units, this.#machines, states, summary].map((each) => each.revision),
+    );
+    return {
+      ...this.#others,
+      states: this.#states.apply(states, states.states),
+      pending: states.pending ?? [],
+      summary,
+      causes,
+      projects,
+      updates,
+      drains: await readDrains(this.#others.machines),
+    };
+  }
+
+  #takeOthers(units: UnitsBody, machines: MachinesBody): void {
+    this.#others = {
+      units: this.#units.apply(units, units.units),
+      machines: this.#machines.apply(machines, machines.machines),
+    };
+    this.#othersDueAt = performance.now() + othersMaxAgeMs;
+  }
+
+  async #readUpdates(query: string): Promise<ClusterResponses['updates']> {
+    if (performance.now() < this.#updatesDueAt) return this.#updates;
+    this.#updatesDueAt = Infinity;
+    try {
+      this.#updates = await fetchIfKnown(`v1/updates${query}`, this.#updates);
+    } catch (error) {
+      this.expireUpdates();
+      throw error;
+    }
+    const isBusy = this.#updates.machines.some(({ task }) => task === 'reboot');
+    // Take the minimum, because an event may have invalidated the cache during the request.
+    this.#updatesDueAt = Math.min(
+      this.#updatesDueAt,
+      performance.now() + updatesMaxAgeMs[isBusy ? 'busy' : 'idle'],
+    );
+    return this.#updates;
+  }
+}
+
+function readDrains(machines: readonly MachineBody[]): Promise<DrainBody[]> {
+  const draining = machines.filter(
+    ({ task }) => task?.type === 'drain' && task.state === 'draining',
+  );
+  return Promise.all(
+    draining.slice(0, maxDrains).map(({ id }) => requestJson<DrainBody>(`v1/machines/${id}/drain`)),
+  );
+}
+
+/** Fetches a path, and returns `otherwise` if an older musterd responds with 404. */
+async function fetchIfKnown<T>(path: string, otherwise: T): Promise<T> {
+  try {
+    return await requestJson<T>(path);
+  } catch (error) {
+    if (hasHttpStatus(error, 404)) return otherwise;
+    throw error;
+  }
+}

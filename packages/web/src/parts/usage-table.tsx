@@ -1,0 +1,72 @@
+import { useRef } from 'preact/hooks';
+import { formatBytes, useBetween } from '@muster/core/browser';
+import type { CopyUse } from '@muster/core/browser';
+import type { UseBody } from '@muster/protocol';
+import { requestJson } from '../live/requests.ts';
+import { sleep } from '../live/waiting.ts';
+import { machineName } from '../model/cluster.ts';
+import { naturalOrder, shortUnitName } from '../model/text.ts';
+import { ShowMoreList } from './controls.tsx';
+import { usePage, usePolling } from './hooks.ts';
+import { ErrorMessage, Text } from './text.tsx';
+
+const refreshMs = 2000;
+const size = (bytes: number | null) => (bytes === null ? null : formatBytes(Math.round(bytes)));
+
+const columns = Object.entries<(copy: CopyUse) => string | number | null>({
+  CPU: ({ cpus }) => (cpus === null ? null : `${Math.round(cpus * 100)}%`),
+  memory: (copy) => size(copy.memoryBytes),
+  limit: (copy) => size(copy.memoryMaxBytes),
+  tasks: (copy) => copy.tasks,
+  'read/s': (copy) => size(copy.readBytesPerSecond),
+  'write/s': (copy) => size(copy.writtenBytesPerSecond),
+  OOM: (copy) => copy.oomKills,
+});
+
+/** Shows the figures of `musterctl top` for one unit or machine. */
+export function ResourceUsageTable({ of, name }: { of: 'unit' | 'machine'; name: string }) {
+  const { cluster } = usePage();
+  const last = useRef<{ body: UseBody; tookMs: number; signal: AbortSignal } | null>(null);
+  const read = async (signal: AbortSignal) => {
+    // Ignore a sample from before the tab was hidden, which would average over too long a time.
+    const before = last.current?.signal === signal ? last.current : null;
+    // Extend the pause to the duration of the last request, to limit the load.
+    await sleep((before?.tookMs ?? 0) - refreshMs, signal);
+    signal.throwIfAborted();
+    const began = performance.now();
+    const body = await requestJson<UseBody>(`v1/use?${of}=${encodeURIComponent(name)}`);
+    last.current = { body, tookMs: performance.now() - began, signal };
+    return { ...body, copies: useBetween(before?.body.machines ?? [], body.machines) };
+  };
+  const { value, problem } = usePolling(read, name, refreshMs);
+  const { copies = [], missing = [] } = value ?? {};
+  if (copies.length + missing.length === 0 && problem === undefined) return null;
+  const nameOf = ({ unit, machine }: CopyUse): string =>
+    of === 'unit' ? machineName(cluster, machine) : shortUnitName(unit);
+  const sorted = copies.toSorted(
+    (a, b) => (b.memoryBytes ?? 0) - (a.memoryBytes ?? 0) || naturalOrder(nameOf(a), nameOf(b)),
+  );
+  return (
+    <section class="use">
+      <h2>Use</h2>
+      <ErrorMessage of={problem} />
+      <ShowMoreList items={missing} first={3}>
+        {({ machine, why }) => <ErrorMessage of={`${machineName(cluster, machine)} ${why}`} />}
+      </ShowMoreList>
+      <div class="rows">
+        <ShowMoreList items={sorted} first={6}>
+          {(copy) => (
+            <div class="figures">
+              <Text of={nameOf(copy)} limit={256} />
+              {columns.map(([title, figureOf]) => (
+                <span>
+                  <small class="quiet">{title}</small> {figureOf(copy) ?? '-'}
+                </span>
+              ))}
+            </div>
+          )}
+        </ShowMoreList>
+      </div>
+    </section>
+  );
+}
