@@ -28,7 +28,7 @@ Exit status:
 
 /**
  * Defines the whole command line. Parse errors are thrown, they do not end the process.
- * @param argv - the command line, if known. If it names a verb, only that one is loaded and defined.
+ * @param argv - the command line, if known. If it names a verb, only that verb is loaded.
  */
 export async function defineProgram(
   program: Command,

@@ -10,7 +10,7 @@ const limitMs = 2000;
 const freshForMs = 30_000;
 
 /**
- * Decides whether machines are shown by their host names. Output that a program may read keeps the ids.
+ * Decides whether machines are shown by their host names. Output for scripts keeps the ids.
  * @param options - the names of the verb's options that were given
  */
 export function wantsHostNames(

@@ -46,7 +46,7 @@ export interface DirectoryUnit {
   /** The path of the unit file, or of the template if the instance has no file of its own. */
   readonly path: string;
   /**
-   * The options in text order with their origins, for `locationOfMergedLine`. Set even if `text` is null.
+   * The options in text order, with their files and lines. Set even if `text` is null.
    */
   readonly options: readonly PlacedOption[];
 }
@@ -67,7 +67,7 @@ export async function readUnitDirectories(
 
 type Inspected = UnitDirectory & { readonly problems: readonly DirectoryProblem[] };
 
-/** Like `readUnitDirectories`, but returns the problems together with the units that could be read. */
+/** Like `readUnitDirectories`, but returns the problems together with the readable units. */
 export function inspectUnitDirectories(
   paths: readonly string[],
   { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<ReadContext, 'report'>>,

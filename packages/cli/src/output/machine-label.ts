@@ -5,7 +5,7 @@ export function setMachineHostNames(names: ReadonlyMap<string, string>): void {
   hostNames = names;
 }
 
-/** Formats a machine as its host name or the first 8 digits of its id (all if `full`), and its address. */
+/** Formats a machine as its host name or short id (the whole id if `full`), and its address. */
 export function machineLabel(id: string, address: string | null, full: boolean): string {
   const shown = full ? id : (hostNames.get(id) ?? shortId(id));
   return address === null ? shown : `${shown}/${address}`;

@@ -12,7 +12,7 @@ export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly number: number;
   /** If true, the rollout is done when the project no longer exists. */
   readonly isDestroying: boolean;
-  /** How long musterd or etcd may be unavailable. If absent, the default of `pollOperation` applies. */
+  /** How long musterd or etcd may be unavailable. The default is a minute. */
   readonly outageTimeoutMs?: number;
   readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
 }

@@ -24,7 +24,7 @@ interface SaveKeptFilesResult {
 }
 
 /**
- * Writes the files of all kept units into a directory, and changes no file that is there. If machines
+ * Writes the files of all kept units into a directory, without overwriting any. If machines
  * keep different files for one unit, each goes into a folder with the id of its machine.
  * @throws {OperationError} if the directory cannot be created
  */

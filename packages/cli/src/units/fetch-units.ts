@@ -28,7 +28,7 @@ export type SelectableUnit = Pick<
   'name' | 'desiredState' | 'isGlobal' | 'machines' | 'keptOn'
 >;
 
-/** Like `fetchUnitsForArguments`, but also returns units kept since a restore that have no record in etcd. */
+/** Like `fetchUnitsForArguments`, but adds units that were kept at a restore without a record. */
 export async function fetchUnitsIncludingKept(
   client: ApiClient,
   args: readonly string[],

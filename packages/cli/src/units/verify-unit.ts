@@ -16,7 +16,7 @@ import type { KnownUnit, SystemdFinding, UnitOption } from '@muster/core';
 export interface LintFinding {
   /** The line, counted from 1; null if the finding is not about one line. */
   readonly line: number | null;
-  /** An error means that the cluster or systemd refuses the file, or muster ignores a part of it. */
+  /** An error means that the cluster or systemd refuses the file, or muster ignores a part. */
   readonly severity: 'error' | 'warning';
   /** The rule of a confined project that is broken. Other findings have no code. */
   readonly code?: string;
@@ -94,9 +94,9 @@ export function verifyUnit(
 }
 
 /**
- * Finds the line that a message is about. This is the line that it begins with, the first option that
- * it names, or else the first line of a section that it names. If the message has a word after `=`, an option with
- * that word in its value is preferred.
+ * Finds the line that a message is about: the line that the message begins with, the first option
+ * that it names, or else the first line of a section that it names. If the message has a word
+ * after `=`, an option with that word in its value is preferred.
  */
 export function findLineOfMessage(message: string, options: readonly Located[]): number | null {
   // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.

@@ -13,7 +13,7 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 /**
- * Runs `work` each time the tab becomes visible, and aborts it when the tab is hidden. A browser has
+ * Runs `work` whenever the tab becomes visible, and aborts it when the tab is hidden. A browser has
  * six connections to a host for all its tabs, so hidden ones must not keep streams open.
  * @returns a function that ends this
  */
