@@ -5,7 +5,7 @@ import { printable } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
 /** Limits git's buffered output. The file list of a commit reaches it at a million files. */
-const maxOutputBytes = 128 * 1024 ** 2;
+const maxStdoutTextBytes = 128 * 1024 ** 2;
 const keptErrorLength = 64 * 1024;
 const tooLate = 'it took too long; --timeout gives it more time';
 /** Variables that git sets for hooks. They are removed, or git would use the hook's repository. */
@@ -71,7 +71,7 @@ export class Git {
       if (write === undefined) {
         child.stdout.setEncoding('utf8').on('data', (text: string) => {
           out += text;
-          if (out.length > maxOutputBytes) end();
+          if (out.length > maxStdoutTextBytes) end();
         });
       } else {
         child.stdout.on('data', (piece: Buffer) => {
@@ -94,11 +94,11 @@ export class Git {
       });
       child.on('close', (status) => {
         this.#signal.removeEventListener('abort', end);
-        const isTooLong = out.length > maxOutputBytes;
+        const isTooLong = out.length > maxStdoutTextBytes;
         if (status === 0 && !this.#signal.aborted && !isTooLong) return resolve(out);
         let reason = reasonIn(err);
         if (this.#signal.aborted) reason = tooLate;
-        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxOutputBytes)}`;
+        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxStdoutTextBytes)}`;
         reject(
           new OperationError(
             printable(redactUrlCredentials(reason === '' ? failure : `${failure}: ${reason}`)),

@@ -6,6 +6,7 @@ import type { Machine } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
 import {
   formatBytes,
+  formatNumber,
   joinWithDots,
   naturalOrder,
   pluralize,
