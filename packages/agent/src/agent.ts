@@ -1,4 +1,4 @@
-import { isHeld, isServing, ReconcileLoop } from '@muster/core';
+import { hasLease, isServing, ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
@@ -31,7 +31,7 @@ import { isUp } from './decide/is-up.ts';
 import { planUnit } from './decide/plan.ts';
 import { isStartRequested } from './decide/requested-start.ts';
 import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
-import type { KeptFiles } from './outages/kept-files.ts';
+import type { KeptUnitFileCollector } from './outages/kept-files.ts';
 import { planOffline } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
@@ -63,7 +63,7 @@ export interface AgentOptions extends AutoPortOptions, ProviderOptions, DrainCon
   /** Starts units if etcd is unreachable at boot. Without it, the units wait for etcd. */
   readonly offlineStart?: OfflineStart;
   /** Saves the files of units that are kept after a restore. Units are also kept without it. */
-  readonly keptFiles?: KeptFiles;
+  readonly keptFiles?: KeptUnitFileCollector;
   readonly observer?: AgentObserver;
 }
 
@@ -495,7 +495,7 @@ export class Agent {
 
   #isHeld(): boolean {
     const { registry, clock } = this.#options;
-    return isHeld(registry.lease(), clock.monotonic());
+    return hasLease(registry.lease(), clock.monotonic());
   }
 
   #areFilesDue(): boolean {

@@ -1,4 +1,4 @@
-import type { TimerState, Timers } from '@muster/core';
+import type { TimerState, SystemdTimers } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { emptyTask } from './decide/plan-ends.ts';
 import type { UnitInput } from './decide/unit-task.ts';
@@ -10,7 +10,7 @@ const unit = 'job.timer';
 function scene() {
   const clock = new VirtualClock();
   const host: { timer: TimerState; reads: number } = { timer: {}, reads: 0 };
-  const timers: Timers = {
+  const timers: SystemdTimers = {
     read: async () => {
       host.reads += 1;
       return { job: 'job.service', ...host.timer };

@@ -1,4 +1,4 @@
-import type { causesOf, ClusterSnapshot, Holder } from '@muster/core';
+import type { causesOf, ClusterSnapshot, Identity } from '@muster/core';
 
 /**
  * Returns a `machine-absent` cause for each missing machine. The regular cause ends with the
@@ -8,7 +8,7 @@ import type { causesOf, ClusterSnapshot, Holder } from '@muster/core';
  */
 export function absentMachineCauses(
   snapshot: Pick<ClusterSnapshot, 'machines' | 'gone' | 'notified'>,
-  holders: readonly Pick<Holder, 'name' | 'role' | 'revoked'>[] | null,
+  holders: readonly Pick<Identity, 'name' | 'role' | 'revoked'>[] | null,
 ): ReturnType<typeof causesOf> {
   const code = 'machine-absent';
   const seen = new Set(snapshot.gone?.keys());

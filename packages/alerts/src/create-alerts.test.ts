@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { createApiClient } from '@muster/client';
-import type { RunResult } from '@muster/core';
+import type { ExecResult } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { requestAt } from '../../api/src/testing/fixture.ts';
 import { openFakeRegistry } from '../../registry/src/fake-registry.ts';
@@ -45,7 +45,7 @@ async function openCluster() {
   const say = (...line: unknown[]): void => void logged.push(line);
   const log = { debug: say, info: say, warn: say, error: say };
   const metrics = createMetrics(clock);
-  const runUnit = jest.fn(async (): Promise<RunResult> => ({
+  const runUnit = jest.fn(async (): Promise<ExecResult> => ({
     type: 'unknown',
     reason: 'it is lost',
   }));

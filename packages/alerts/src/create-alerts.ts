@@ -1,6 +1,6 @@
 import { findCauses } from '@muster/api';
 import type { NotifyTest } from '@muster/api';
-import { machineNames, readableSnapshot } from '@muster/core';
+import { machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
   Clock,
@@ -10,9 +10,9 @@ import type {
   Log,
   UnitRegistry,
 } from '@muster/core';
-import { isHeld, rebootsAsPlanned } from '@muster/core/recovery';
+import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
-import type { ServerWatch } from '@muster/servers';
+import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
 import { emptyNotifiedRecord } from './plan-changes.ts';
 import type { CauseObservation } from './plan-changes.ts';
@@ -25,7 +25,7 @@ interface AlertsOptions extends Pick<Parameters<typeof createAlertSender>[0], 'r
   readonly units: UnitRegistry;
   /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
-  readonly servers: Pick<ServerWatch, 'isManaged' | 'last' | 'recent'>;
+  readonly servers: Pick<ServerStatusCache, 'isManaged' | 'last' | 'recent'>;
   readonly metrics: Pick<Metrics, 'setSources'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -75,7 +75,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
       };
       metrics.setSources({
         causes: () => {
-          const snapshot = readableSnapshot(view);
+          const snapshot = snapshotOrNull(view);
           const known = {
             now: clock.now(),
             silentSince: view.silentSince(),
@@ -99,16 +99,17 @@ async function observeCauses(
   const seen = await servers.recent(surveyTimeoutMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];
   const snapshot = view.snapshot();
-  const names = machineNames([
+  const names = machineDisplayNames([
     ...snapshot.machines.values(),
     ...[...(snapshot.hostnames ?? [])].map(([id, hostname]) => ({ id, hostname })),
     ...holders.flatMap(({ name: id, hostname, revoked }) => (revoked ? [] : { id, hostname })),
   ]);
   const survey = seen === null ? undefined : replaceServerNamesWithIds(seen);
   const causes = findCauses({ snapshot, now: clock.now(), silentSince: null, survey }, explainer);
-  if (!isHeld(snapshot.restore)) causes.push(...absentMachineCauses(snapshot, access && holders));
+  if (!isRestorePending(snapshot.restore))
+    causes.push(...absentMachineCauses(snapshot, access && holders));
   return {
     subjects: groupCausesBySubject(causes, names, (machine) => rebootsAsPlanned(snapshot, machine)),
-    isPartial: isHeld(snapshot.restore) || (servers.isManaged && seen === null),
+    isPartial: isRestorePending(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

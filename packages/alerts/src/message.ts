@@ -1,4 +1,4 @@
-import type { Notified, NotifySettings } from '@muster/core';
+import type { AlertState, NotifySettings } from '@muster/core';
 
 /** ntfy turns messages over 4,096 bytes into attachments. Titles have one byte per character. */
 const maxTextLength = 3800;
@@ -6,7 +6,7 @@ const maxTextLength = 3800;
 /** Returns the body of a notification. A record without changes gives the test message. */
 export function formatAlertBody(
   cluster: string,
-  record: Notified,
+  record: AlertState,
   format: NotifySettings['format'],
 ): string {
   const { open, unsent: changes, dropped } = record;
@@ -17,7 +17,7 @@ export function formatAlertBody(
   return `${format === 'text' ? text : JSON.stringify(body)}\n`;
 }
 
-function textOf({ unsent, dropped }: Notified): string {
+function textOf({ unsent, dropped }: AlertState): string {
   let length = 0;
   const lines = unsent
     .map(({ state, title }) => `${state === 'began' ? 'Began' : 'Ended'}: ${title}`)

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { issueThrowawayRoot } from '@muster/trust';
+import { issueTemporaryRootCertificate } from '@muster/trust';
 import { builtPrograms } from '../../cli/src/testing/built-programs.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
@@ -26,7 +26,7 @@ let daemon: TestDaemon;
 
 /** Starts a receiver with a CA of its own. The file `name` gets its URL, and `name.pem` the CA. */
 async function openReceiver(name: string): Promise<void> {
-  const tls = await issueThrowawayRoot(Date.now());
+  const tls = await issueTemporaryRootCertificate(Date.now());
   const server = createServer(tls, (req, res) => {
     text(req).then(
       (body) => {

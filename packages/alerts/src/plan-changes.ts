@@ -1,4 +1,4 @@
-import type { CauseChange, Notified, OpenCause, Revision } from '@muster/core';
+import type { AlertEvent, AlertState, OngoingAlert, Revision } from '@muster/core';
 import type { AlertSubject } from './subjects.ts';
 
 /** The problems of the cluster at one moment, by subject key. */
@@ -19,11 +19,11 @@ export type CauseTimes = ReadonlyMap<
 
 /** The outcome of sending a notification. `failure` is null if it was delivered. */
 export interface DeliveryResult {
-  readonly sent: Notified;
+  readonly sent: AlertState;
   readonly failure: string | null;
 }
 
-export const emptyNotifiedRecord: Notified = { open: [], unsent: [], dropped: 0, modRevision: 0 };
+export const emptyNotifiedRecord: AlertState = { open: [], unsent: [], dropped: 0, modRevision: 0 };
 
 const endAfterMs = 120_000;
 const maxUnsent = 200;
@@ -38,7 +38,7 @@ const maxOpen = { units: 500, all: 1000 };
 export function updateCauseTimes(
   times: CauseTimes,
   observation: CauseObservation,
-  open: readonly OpenCause[],
+  open: readonly OngoingAlert[],
   ms: number,
 ): CauseTimes {
   const openKeys = new Set(open.map(({ key }) => key));
@@ -71,11 +71,11 @@ interface Moment {
 }
 
 /** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
-export function addDueChanges(record: Notified, moment: Moment): Notified {
+export function addDueChanges(record: AlertState, moment: Moment): AlertState {
   const { observation, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((cause) => [cause.key, cause]));
-  const changes: CauseChange[] = [];
-  const add = (state: CauseChange['state'], cause: OpenCause, why: string): void => {
+  const changes: AlertEvent[] = [];
+  const add = (state: AlertEvent['state'], cause: OngoingAlert, why: string): void => {
     if (changes.length === maxChangesAtOnce) return;
     changes.push({ id: `${revision}.${changes.length + 1}`, state, ...cause, why, at: now });
     if (state === 'began') open.set(cause.key, cause);
@@ -97,10 +97,10 @@ export function addDueChanges(record: Notified, moment: Moment): Notified {
 
 /** Removes delivered changes or stores the failure. Returns `record` itself if nothing changes. */
 export function applyDeliveryResult(
-  record: Notified,
+  record: AlertState,
   { sent, failure }: DeliveryResult,
   now: number,
-): Notified {
+): AlertState {
   if (record.unsent.length === 0 || failure === record.failure?.why) return record;
   if (failure !== null)
     return { ...record, failure: { why: failure, since: record.failure?.since ?? now } };

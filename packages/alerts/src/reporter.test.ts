@@ -1,6 +1,6 @@
-import type { Notified } from '@muster/core';
+import type { AlertState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { silentLog } from '../../registry/src/fake-registry.ts';
 import { formatAlertBody } from './message.ts';
@@ -22,7 +22,7 @@ const settings = {
 class Leaders {
   readonly clock = new VirtualClock({ turns: 1 });
   readonly store = new MemoryStore();
-  readonly calls: (Notified & { at: number })[] = [];
+  readonly calls: (AlertState & { at: number })[] = [];
   beats = 0;
   looks = 0;
   failure: string | null = null;
@@ -92,7 +92,7 @@ class Leaders {
     };
     const registry = openRegistryOn(
       { ...store, txn },
-      { ...parts, prefix: '/muster', machineId: machine, knownStore: new MemoryKnownStore() },
+      { ...parts, prefix: '/muster', machineId: machine, knownStore: new MemoryIdentityStore() },
     );
     this.#registries.push(registry);
     const view = await registry.units.cluster();
@@ -106,7 +106,7 @@ class Leaders {
       const subjects = groupCausesBySubject(this.#causes, new Map(), () => this.isRebooting);
       return { subjects, isPartial: this.isPartial };
     };
-    const send = async (record: Notified) => {
+    const send = async (record: AlertState) => {
       this.#step(machine);
       if (!signal.aborted) this.calls.push({ ...record, at: this.clock.monotonic() });
       await this.clock.sleep(8000, signal);

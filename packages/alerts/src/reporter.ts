@@ -1,6 +1,13 @@
 import { backoffMs, ConflictError, linkSignals, untilSnapshot, warnOnce } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Notified } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import type {
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  Leadership,
+  Log,
+  AlertState,
+} from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
 import {
   addDueChanges,
   applyDeliveryResult,
@@ -92,7 +99,7 @@ class Reporter {
       void this.#send(notified, notify.modRevision);
     // Send no heartbeat during the hold after a restore: lost units are not replaced then, and a
     // trial restore must not make the real cluster look alive.
-    if (isHeld(restore)) return;
+    if (isRestorePending(restore)) return;
     const failingMs = notified?.failure ? Math.abs(clock.now() - notified.failure.since) : 0;
     if (notify.hasHeartbeat && failingMs < beatWhileFailingMs) void this.#beat();
   }
@@ -128,7 +135,7 @@ class Reporter {
   }
 
   /** @param settings - the settings' mod revision. A change resets the retry backoff. */
-  async #send(sent: Notified, settings: number): Promise<void> {
+  async #send(sent: AlertState, settings: number): Promise<void> {
     const { sender, clock, log } = this.#options;
     const at = clock.monotonic();
     const failures = this.#lastSend.settings === settings ? this.#lastSend.failures : 0;

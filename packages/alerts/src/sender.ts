@@ -1,18 +1,18 @@
 import type { OwnCommand } from '@muster/api';
-import { exchange } from '@muster/client';
+import { httpRequestOnce } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { Notified, NotifyRegistry, RunResult } from '@muster/core';
+import type { AlertState, NotifyRegistry, ExecResult } from '@muster/core';
 import { formatAlertBody } from './message.ts';
 
 interface SenderOptions {
   readonly registry: Pick<NotifyRegistry, 'read'>;
   readonly clusterName: () => Promise<string>;
-  readonly runUnit: (command: OwnCommand) => Promise<RunResult>;
+  readonly runUnit: (command: OwnCommand) => Promise<ExecResult>;
 }
 
 /** Each method resolves with null on success, or else with a reason that never reveals the URL. */
 export interface AlertSender {
-  send(record: Notified, signal: AbortSignal): Promise<string | null>;
+  send(record: AlertState, signal: AbortSignal): Promise<string | null>;
   beat(signal: AbortSignal): Promise<string | null>;
 }
 
@@ -60,8 +60,8 @@ interface Failure {
 
 /** Splits a rejected message in halves, as receivers limit sizes (Discord: 2,000 characters). */
 async function postInParts(
-  record: Notified,
-  post: (part: Notified) => Promise<Failure | null>,
+  record: AlertState,
+  post: (part: AlertState) => Promise<Failure | null>,
 ): Promise<string | null> {
   const failure = await post(record);
   const { unsent } = record;
@@ -74,7 +74,7 @@ async function postInParts(
   );
 }
 
-function failureOf(unit: string, result: RunResult): string | null {
+function failureOf(unit: string, result: ExecResult): string | null {
   if (result.type !== 'exited') return `${unit}: ${result.reason}`;
   if (result.stopped === 'timeout') return `${unit} has not ended within ${unitTimeoutMs / 1000} s`;
   if (result.stopped !== undefined) return `${unit} was stopped`;
@@ -86,12 +86,12 @@ function failureOf(unit: string, result: RunResult): string | null {
 async function call(
   what: string,
   url: string | null,
-  request: Omit<Parameters<typeof exchange>[1], 'limitMs'>,
+  request: Omit<Parameters<typeof httpRequestOnce>[1], 'limitMs'>,
 ): Promise<Failure | null> {
   if (url === null) return { why: `no ${what} is set` };
   try {
     // The response body is never shown, because it may contain the secret URL.
-    const { status } = await exchange(new URL(url), { ...request, limitMs: httpTimeoutMs });
+    const { status } = await httpRequestOnce(new URL(url), { ...request, limitMs: httpTimeoutMs });
     if (status >= 200 && status < 300) return null;
     const hint = status < 400 ? ', and redirects are not followed' : '';
     return { why: `the ${what} has answered with status ${status}${hint}`, status };

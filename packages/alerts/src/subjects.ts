@@ -1,11 +1,11 @@
 import { templateOf } from '@muster/core';
-import type { causesOf, OpenCause } from '@muster/core';
+import type { causesOf, OngoingAlert } from '@muster/core';
 import type { ServerSurvey } from '@muster/core/recovery';
 
 type Cause = ReturnType<typeof causesOf>[number];
 
 /** What an alert is about: a machine, a template or anything else that has a problem. */
-export interface AlertSubject extends OpenCause {
+export interface AlertSubject extends OngoingAlert {
   readonly why: string;
   /** True if all affected machines are in a planned reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;

@@ -4,12 +4,20 @@ import { createServer } from 'node:tls';
 import { ConflictError } from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import { createKey } from '@muster/trust';
-import { greetServer, joinCluster, renewCertificate } from '../../client/src/join-cluster.ts';
+import {
+  findServerAcceptingCertificate,
+  joinCluster,
+  renewCertificate,
+} from '../../client/src/join-cluster.ts';
 import type { JoinOptions } from '../../client/src/join-cluster.ts';
 import { get, keysUnder } from '../../registry/src/store/store.ts';
-import { createAuthorities, foundCluster, issueFirstServer } from '../../trust/src/certificates.ts';
+import {
+  createAuthorities,
+  storeClusterAuthorities,
+  issueFirstServer,
+} from '../../trust/src/certificates.ts';
 import { parseToken, readAuthorities } from '../../trust/src/tokens.ts';
-import { beginningOf, expiryOf, isRenewalDue } from '../../trust/src/validity.ts';
+import { certificateStartOf, certificateExpiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 import type { TlsMaterial } from './http/peers.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
@@ -46,7 +54,9 @@ test('tokens and logins are not sent to a server from before a restore', async (
   expect(await cluster.root.createToken({ role: 'worker' })).toMatchObject(only);
   expect(await join(await tokenFor('admin', 'ci'))).toMatchObject(only);
   const tls = await cluster.enrol('reader', 'board');
-  expect(await greetServer([cluster.first.url], { tls, owner: 'board' })).toMatchObject(only);
+  expect(
+    await findServerAcceptingCertificate([cluster.first.url], { tls, owner: 'board' }),
+  ).toMatchObject(only);
 });
 
 test('the role of the token decides what certificates say', async () => {
@@ -92,8 +102,12 @@ test('no secret is stored or logged, and no key is where workers read', async ()
 test('a cluster is founded once', async () => {
   const { access } = cluster.registry;
   const server = { key: createKey(), machine, origin: { by: 'root', at: Date.now() } };
-  expect(await foundCluster(access, await readAuthorities(access), server)).toBe('founded');
-  expect(await foundCluster(access, await createAuthorities('m2', 1e12), server)).toBe('taken');
+  expect(await storeClusterAuthorities(access, await readAuthorities(access), server)).toBe(
+    'founded',
+  );
+  expect(await storeClusterAuthorities(access, await createAuthorities('m2', 1e12), server)).toBe(
+    'taken',
+  );
   expect(await access.holder(id)).toBeNull();
 });
 
@@ -266,7 +280,7 @@ describe('a machine', () => {
     for (const days of [185, 370]) {
       cluster.aheadMs = days * dayMs;
       ({ cert } = await renewCertificate({ servers: [cluster.first.url], tls: { ...tls, cert } }));
-      const middle = (beginningOf(cert) + expiryOf(cert)) / 2;
+      const middle = (certificateStartOf(cert) + certificateExpiryOf(cert)) / 2;
       expect(middle).toBeGreaterThan(Date.now() + cluster.aheadMs + 30 * dayMs);
     }
   });

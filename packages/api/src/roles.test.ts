@@ -6,7 +6,7 @@ import type { ClientTls } from '../../client/src/endpoint.ts';
 import { encodeLeader } from '../../registry/src/records/leader-codec.ts';
 import { publicKeyOf } from '../../trust/src/keys.ts';
 import { readAuthorities } from '../../trust/src/tokens.ts';
-import { sign } from '../../trust/src/x509.ts';
+import { signCertificate } from '../../trust/src/x509.ts';
 import { operations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
@@ -139,7 +139,7 @@ async function allowed(way: string | ClientTls, { url } = cluster.first): Promis
 async function signedBy(authority: 'api' | 'etcd', role: string): Promise<ClientTls> {
   const authorities = await readAuthorities(cluster.registry.access);
   const key = createKey();
-  const cert = await sign(authorities[authority], {
+  const cert = await signCertificate(authorities[authority], {
     commonName: 'odd',
     role,
     generation: 1,

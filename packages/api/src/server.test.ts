@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Inspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core';
 import type { WaitLine } from '@muster/protocol';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
@@ -21,7 +21,7 @@ const simple = '[Service]\nExecStart=/bin/sleep 1\n';
 const clock = realClock();
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-function inspectorOf(machine: string): Inspector {
+function inspectorOf(machine: string): UnitInspector {
   return {
     status: async (unit) => `● ${unit} on ${machine}\n`,
     use: async () => [],

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
-import type { Log, RunResult } from '@muster/core';
+import type { Log, ExecResult } from '@muster/core';
 import { fingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
@@ -68,7 +68,7 @@ export interface ApiServer {
    */
   setFleetTokenLimit(limit: number): void;
   /** Runs the command of a loaded unit for this musterd, wherever the unit is. It never rejects. */
-  runOwnCommand(command: OwnCommand): Promise<RunResult>;
+  runOwnCommand(command: OwnCommand): Promise<ExecResult>;
   /**
    * Ends all streams and listeners at once. Other requests still get a response, see
    * `ListenerSet.close`.

@@ -26,7 +26,7 @@ export function isEncrypted(start: Buffer, label: string): boolean {
 }
 
 /** Prepares encryption for public keys of age. @throws {InvalidInputError} for any other key */
-export async function encryptionFor(keys: readonly string[]): Promise<Encryption> {
+export async function createBackupEncryption(keys: readonly string[]): Promise<Encryption> {
   // The keys are trimmed, because `$(cat FILE)` keeps a byte-order mark and a carriage return.
   const recipients = keys.map((key) => key.trim());
   const age = await loadAge();

@@ -1,10 +1,10 @@
-export { encryptionFor } from './age.ts';
+export { createBackupEncryption } from './age.ts';
 export { backupFormat } from './manifest.ts';
 export type { BackupManifest, MissingTree } from './manifest.ts';
 export { packBackup } from './pack.ts';
 export type { TreeToPack } from './pack.ts';
 export { checkBackup } from './read.ts';
 export type { CheckedBackup } from './read.ts';
-export { checkedSnapshot } from './snapshot-check.ts';
+export { verifySnapshotStream } from './snapshot-check.ts';
 export { restoreTrees, unpackBackup } from './unpack.ts';
 export type { UnpackedBackup } from './unpack.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { selectFiles } from '@muster/core/files';
-import type { Manifest, Selection } from '@muster/core/files';
+import type { Manifest, FileSelection } from '@muster/core/files';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/header';
 import {
@@ -26,7 +26,7 @@ interface BackupContents {
 export interface TreeToPack {
   readonly manifest: Manifest;
   /** Works like `TreeStore.send`. */
-  readonly send: (selection: Selection) => AsyncIterable<Uint8Array>;
+  readonly send: (selection: FileSelection) => AsyncIterable<Uint8Array>;
 }
 
 /**

@@ -18,7 +18,7 @@ import {
 } from './layout.ts';
 import { backupFormat, backupFormatOf, isBackupManifest } from './manifest.ts';
 import type { BackupManifest } from './manifest.ts';
-import { checkedSnapshot, isEtcdSnapshot } from './snapshot-check.ts';
+import { verifySnapshotStream, isEtcdSnapshot } from './snapshot-check.ts';
 
 export interface ReadBackupOptions {
   readonly path: string;
@@ -141,7 +141,7 @@ async function readSnapshot(
     new InvalidInputError(
       `${label} does not end with its checksum, so it is damaged, cut off, or copied from etcd's directory: take a file of "musterctl backup" or "etcdctl snapshot save"`,
     );
-  await sink.snapshot(checkedSnapshot(counted(), mismatch), fileBytes);
+  await sink.snapshot(verifySnapshotStream(counted(), mismatch), fileBytes);
   return { manifest: null, snapshotBytes, trees: [] };
 }
 
@@ -149,7 +149,7 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
   if ((await tar.nextName()) !== archiveNames.manifest) throw notBackup(label);
   const manifest = manifestIn(await tar.small(archiveNames.manifest), label);
   const snapshot = await tar.open(archiveNames.snapshot);
-  const checked = checkedSnapshot(snapshot.chunks, () => damaged(label));
+  const checked = verifySnapshotStream(snapshot.chunks, () => damaged(label));
   await sink.snapshot(checked, snapshot.bytes);
   const index = new ContentIndex();
   const trees = [];

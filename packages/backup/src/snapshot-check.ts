@@ -12,7 +12,7 @@ export function isEtcdSnapshot(start: Buffer): boolean {
  * Passes a snapshot of etcd through, and verifies its checksum at the end.
  * @param mismatch - creates the error that is thrown if the checksum is wrong
  */
-export async function* checkedSnapshot(
+export async function* verifySnapshotStream(
   chunks: AsyncIterable<Uint8Array>,
   mismatch: () => Error,
 ): AsyncGenerator<Uint8Array> {

@@ -6,7 +6,7 @@ import { generateHybridIdentity, generateIdentity, identityToRecipient } from 'a
 import { Header } from 'tar/header';
 import { chunksOf, collect, digestAt, noise } from '../../files/src/testing/test-store.ts';
 import { treeOf, useStores } from '../../files/src/testing/test-store.ts';
-import { checkBackup, checkedSnapshot, encryptionFor } from './index.ts';
+import { checkBackup, verifySnapshotStream, createBackupEncryption } from './index.ts';
 import { restoreTrees, unpackBackup } from './index.ts';
 import { fakeSnapshot, writeBackup } from './testing/write-backup.ts';
 
@@ -87,7 +87,7 @@ test('the checksum of a snapshot is found wherever its chunks end', async () => 
       whole.subarray(5, 5 + end),
       whole.subarray(5 + end),
     );
-    expect(await collect(checkedSnapshot(chunks, () => new Error('mismatch')))).toEqual(whole);
+    expect(await collect(verifySnapshotStream(chunks, () => new Error('mismatch')))).toEqual(whole);
   }
 });
 
@@ -200,12 +200,18 @@ describe('an encrypted backup', () => {
 
   test('gets no classic throwaway key beside a post-quantum one', async () => {
     const recipient = await identityToRecipient(await generateHybridIdentity());
-    expect((await encryptionFor([recipient])).throwawayIdentity).toMatch(/^AGE-SECRET-KEY-PQ-1/);
+    expect((await createBackupEncryption([recipient])).throwawayIdentity).toMatch(
+      /^AGE-SECRET-KEY-PQ-1/,
+    );
   });
 
   test('is not made for a secret key, which the refusal does not repeat', async () => {
-    await expect(encryptionFor([key])).rejects.toThrow(/^a recipient is not a public key of age/);
+    await expect(createBackupEncryption([key])).rejects.toThrow(
+      /^a recipient is not a public key of age/,
+    );
     const both = `${await identityToRecipient(key)}\n${key}`;
-    await expect(encryptionFor([both])).rejects.toThrow(/^a recipient is not a public key of age/);
+    await expect(createBackupEncryption([both])).rejects.toThrow(
+      /^a recipient is not a public key of age/,
+    );
   });
 });

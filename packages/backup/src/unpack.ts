@@ -3,7 +3,7 @@ import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatBytes } from '@muster/core';
 import { FilesNoSpaceError, parseManifest, selectedFiles } from '@muster/core/files';
-import type { FileEntry, FileStream, Selection, TreeStore } from '@muster/core/files';
+import type { FileEntry, FileStream, FileSelection, TreeStore } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import { ContentIndex } from './layout.ts';
 import { readBackup } from './read.ts';
@@ -97,7 +97,7 @@ export async function restoreTrees(
         digest,
       );
       index.add(manifest);
-      const open = (selection: Selection): Promise<FileStream> =>
+      const open = (selection: FileSelection): Promise<FileStream> =>
         Promise.resolve({ selection, chunks: packFiles(selectedFiles(manifest, selection), read) });
       await store.add(manifest, open, { signal });
     }

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { RequestListener } from 'node:http';
 import { InvalidInputError } from '@muster/core';
-import type { Inspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core';
 import { clock, m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import { Following } from './testing/following.ts';
 
@@ -21,7 +21,7 @@ function log(machine: string, unit: string, message: unknown, ms = Date.now() + 
   entries.push({ machine, unit: `${unit}.service`, message, ms });
 }
 
-const inspectorOf = (machine: string): Inspector => ({
+const inspectorOf = (machine: string): UnitInspector => ({
   status: async () => '',
   use: async () => [],
   async *journal(unit, { forMerge, follow, since, grep }, signal) {

@@ -1,6 +1,6 @@
 import type {
-  Credentials,
-  HolderBody,
+  IssuedCertificates,
+  IdentityBody,
   JoinRequest,
   NewTokenBody,
   TokenBody,
@@ -12,15 +12,15 @@ import type { RequestFunctions } from './calls.ts';
 export function accessClient({ json }: RequestFunctions) {
   return {
     /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
-    join: (request: JoinRequest) => json<Credentials>('POST', '/v1/join', request),
-    renewCertificate: () => json<Credentials>('POST', '/v1/renew'),
+    join: (request: JoinRequest) => json<IssuedCertificates>('POST', '/v1/join', request),
+    renewCertificate: () => json<IssuedCertificates>('POST', '/v1/renew'),
     createToken: (request: TokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),
     tokens: () => json<{ readonly tokens: readonly TokenBody[] }>('GET', '/v1/tokens'),
     revokeToken: (id: string) => json<TokenBody>('DELETE', `/v1/tokens/${encodeURIComponent(id)}`),
     certificates: () =>
-      json<{ readonly certificates: readonly HolderBody[] }>('GET', '/v1/certificates'),
+      json<{ readonly certificates: readonly IdentityBody[] }>('GET', '/v1/certificates'),
     /** Revokes all certificates and tokens with this name or machine-id. */
     revokeCertificates: (name: string) =>
-      json<HolderBody>('DELETE', `/v1/certificates/${encodeURIComponent(name)}`),
+      json<IdentityBody>('DELETE', `/v1/certificates/${encodeURIComponent(name)}`),
   };
 }

@@ -21,7 +21,7 @@ export class ApiError extends Error {
 }
 
 /** Returns a function for `catch` that turns an error with this code into null. */
-export function nullFor(code: string): (error: unknown) => null {
+export function nullOnErrorCode(code: string): (error: unknown) => null {
   return (error) => {
     if (error instanceof ApiError && error.code === code) return null;
     throw error;

@@ -9,7 +9,7 @@ import type {
   RoutesBody,
   TimersBody,
 } from '@muster/protocol';
-import { nullFor } from './api-error.ts';
+import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about names, routes, timers, credentials and the data of units. */
@@ -22,7 +22,8 @@ export function discoveryClient({ json }: RequestFunctions) {
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     homes: async () =>
-      (await json<HomesBody>('GET', '/v1/homes').catch(nullFor('no-such-path')))?.homes ?? [],
+      (await json<HomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))?.homes ??
+      [],
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
     /** Stores a credential's value. Does not wait for the restarts of its units. */
     setCredential: (
@@ -47,7 +48,7 @@ export function discoveryClient({ json }: RequestFunctions) {
      */
     credentialValue: async (name: string, signal?: AbortSignal) => {
       const asked = json<CredentialValueBody>('GET', pathOf(name), undefined, signal);
-      const body = await asked.catch(nullFor('not-found'));
+      const body = await asked.catch(nullOnErrorCode('not-found'));
       return body && { revision: body.revision, value: Buffer.from(body.value, 'base64') };
     },
   };

@@ -100,7 +100,7 @@ export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'
 }
 
 /** Where a client sends its requests. */
-export interface Target {
+export interface ConnectionTarget {
   /**
    * `unix:/path`, `unix:///path`, `http://host:port` or `https://host:port`, or several of them with
    * commas. The next one is tried if no connection is made.

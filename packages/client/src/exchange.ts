@@ -2,7 +2,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { version } from '@muster/core';
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly body: string;
@@ -21,10 +21,10 @@ const maxBytes = 256 * 1024;
 const connecting = { autoSelectFamilyAttemptTimeout: 2000 };
 
 /** Makes one HTTP request on a connection of its own. It follows no redirect. */
-export function exchange(
+export function httpRequestOnce(
   url: URL,
   { body, limitMs, ...options }: ExchangeOptions,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const request = (url.protocol === 'https:' ? https : http).request(url, {
       ...options,

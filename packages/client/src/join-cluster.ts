@@ -1,6 +1,6 @@
 import type { DetailedPeerCertificate } from 'node:tls';
 import { InvalidInputError, MusterError } from '@muster/core';
-import type { Applicant, Credentials } from '@muster/protocol';
+import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import {
   apiPort,
   createSigningRequest,
@@ -13,7 +13,7 @@ import {
 import { createApiClient } from './client.ts';
 import { nodeErrorCodeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';
-import { timeAt } from './server-time.ts';
+import { fetchServerTime } from './server-time.ts';
 
 /** The host is no server of the token's cluster. The secret has not been sent to it. */
 export class WrongClusterError extends MusterError {
@@ -27,7 +27,7 @@ export interface JoinOptions {
   /** The private key for the certificates. It is not sent. */
   readonly key: string;
   /** The machine that joins. Absent if a person or program logs in. */
-  readonly machine?: Applicant;
+  readonly machine?: JoiningMachine;
   /** Passed to `MachineHooks.admit` on the server. */
   readonly details?: Readonly<Record<string, unknown>>;
   readonly timeoutMs?: number;
@@ -40,7 +40,7 @@ const handshakeMs = { withOthersLeft: 2000, last: 10_000 };
  * the token. The secret goes over a second one, which trusts only servers of that CA.
  * @throws {WrongClusterError | UnreachableError | ApiError | InvalidInputError}
  */
-export async function joinCluster(options: JoinOptions): Promise<Credentials> {
+export async function joinCluster(options: JoinOptions): Promise<IssuedCertificates> {
   const { addresses, key, machine, details, timeoutMs = 60_000 } = options;
   const { fingerprint, secret } = parseToken(options.token);
   const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' });
@@ -56,7 +56,7 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
   } catch (error) {
     const code = error instanceof UnreachableError ? nodeErrorCodeOf(error.cause) : '';
     if (code !== 'CERT_NOT_YET_VALID' && code !== 'CERT_HAS_EXPIRED') throw error;
-    const time = await timeAt(url);
+    const time = await fetchServerTime(url);
     const there = time === null ? 'an unknown time' : new Date(time).toISOString();
     throw new InvalidInputError(
       `the certificate of ${url} is not valid now: it is ${new Date().toISOString()} here and ${there} there; set the clocks right`,
@@ -71,7 +71,7 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
  * @throws {ApiError} 403, if the cluster has revoked the certificate or does not know it
  * @throws {WrongClusterError | UnreachableError | InvalidInputError}
  */
-export async function greetServer(
+export async function findServerAcceptingCertificate(
   addresses: readonly string[],
   { tls, owner }: { readonly tls: ClientTls & { readonly ca: string }; readonly owner: string },
 ): Promise<{ url: string; servers: readonly string[] }> {
@@ -89,7 +89,7 @@ export async function greetServer(
 export function renewCertificate(options: {
   readonly servers: readonly string[];
   readonly tls: ClientTls;
-}): Promise<Credentials> {
+}): Promise<IssuedCertificates> {
   const tls = { ...options.tls, servername: serverName };
   return createApiClient({ endpoint: options.servers.join(','), tls }).renewCertificate();
 }

@@ -1,4 +1,4 @@
-import { ListCopy, rowKeys } from '@muster/protocol';
+import { ListCache, rowKeys } from '@muster/protocol';
 import type {
   MachineBody,
   MachinesBody,
@@ -28,9 +28,9 @@ function withDefaults(
  * @param keepsCopies - caches each list, and then asks only for its changes
  */
 export function listClient({ json, longPoll }: RequestFunctions, keepsCopies: boolean) {
-  const machines = new ListCopy<MachineBody>(rowKeys.machines);
-  const units = new ListCopy<UnitBody>(rowKeys.units);
-  const states = new ListCopy<UnitStateBody>(rowKeys.states);
+  const machines = new ListCache<MachineBody>(rowKeys.machines);
+  const units = new ListCache<UnitBody>(rowKeys.units);
+  const states = new ListCache<UnitStateBody>(rowKeys.states);
   const since = ({ revision }: { revision: number }): string =>
     keepsCopies ? `?since=${revision}` : '';
   const allMachines = async (): Promise<MachinesBody> => {

@@ -5,12 +5,12 @@ import type {
   DrainBegunBody,
   DrainBody,
   DrainRequest,
-  ForgottenBody,
-  GroupPatch,
+  MachineForgottenBody,
+  UpdateGroupPatch,
   LossesAcceptedBody,
   MachineNamesBody,
   MachinesBody,
-  MachineUseBody,
+  MachineUsageBody,
   MetadataBody,
   MoveBegunBody,
   MoveRequest,
@@ -23,10 +23,10 @@ import type {
   RebootBegunBody,
   UpdateGroupWrittenBody,
   UpdatesBody,
-  UseBody,
-  UseQuery,
+  UsageBody,
+  UsageQuery,
 } from '@muster/protocol';
-import { nullFor } from './api-error.ts';
+import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` that changes machines, and moves units between them. */
@@ -34,18 +34,18 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
   const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
     /** Returns the current resource usage of a machine's units, as that machine measures it. */
-    machineUse: (machine: string) => json<MachineUseBody>('GET', `${path(machine)}/use`),
+    machineUse: (machine: string) => json<MachineUsageBody>('GET', `${path(machine)}/use`),
     /** Returns the resource counters of units, which the server collects from their machines. */
-    use: (query: UseQuery, signal?: AbortSignal) =>
-      json<UseBody>('GET', `/v1/use?${new URLSearchParams(query).toString()}`, undefined, signal),
+    use: (query: UsageQuery, signal?: AbortSignal) =>
+      json<UsageBody>('GET', `/v1/use?${new URLSearchParams(query).toString()}`, undefined, signal),
     patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
       json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
-    forgetMachine: (machine: string) => json<ForgottenBody>('DELETE', path(machine)),
+    forgetMachine: (machine: string) => json<MachineForgottenBody>('DELETE', path(machine)),
     /** Returns the names of all known machines, or null if musterd is too old for this route. */
     machineNames: (signal?: AbortSignal) =>
       json<MachineNamesBody>('GET', '/v1/machine-names', undefined, signal).catch(
-        nullFor('no-such-path'),
+        nullOnErrorCode('no-such-path'),
       ),
     /** Returns the absent machines, and whether the brake stops failover because they are many. */
     brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
@@ -83,7 +83,10 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
     updates: (afterRevision = 0) =>
       json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
     /** @param patch - null turns the updates of the group off */
-    setUpdates: (group: string, patch: GroupPatch | null): Promise<UpdateGroupWrittenBody> => {
+    setUpdates: (
+      group: string,
+      patch: UpdateGroupPatch | null,
+    ): Promise<UpdateGroupWrittenBody> => {
       const groupPath = `/v1/updates/${encodeURIComponent(group)}`;
       return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },

@@ -1,5 +1,5 @@
 import type {
-  AppliedBody,
+  ProjectAppliedBody,
   FailedChangesBody,
   LimitsBody,
   LimitsRequest,
@@ -29,7 +29,7 @@ export function projectClient(
       sendRequiringFilesSupport(
         request.units ?? [],
         (guard) =>
-          json<AppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),
+          json<ProjectAppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),
         assertKnowsFiles,
       ),
     projects: () => json<ProjectsBody>('GET', '/v1/projects'),

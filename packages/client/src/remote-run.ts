@@ -1,21 +1,21 @@
 import { parseRecord, readExit } from '@muster/core';
-import type { Fields, RunHandle, RunOutput, RunRequest, RunResult } from '@muster/core';
+import type { JsonFields, ExecHandle, ExecOutput, ExecRequest, ExecResult } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { maxMessageBytes } from './run-channel.ts';
 import type { RunChannel } from './run-channel.ts';
 
 /** `lost` means that a connection on the way has broken. The machine may still know the result. */
-export type RemoteResult = RunResult | { readonly type: 'lost'; readonly reason: string };
+export type RemoteRunResult = ExecResult | { readonly type: 'lost'; readonly reason: string };
 
-export interface RemoteRun extends Omit<RunHandle, 'result'> {
-  readonly result: Promise<RemoteResult>;
+export interface RemoteRun extends Omit<ExecHandle, 'result'> {
+  readonly result: Promise<RemoteRunResult>;
 }
 
 /**
  * Starts a command of `musterctl run` by sending its request over a new channel.
  * @throws {ApiError} with the code `run-lost` if the request may have arrived but got no response
  */
-export function openRemoteRun(channel: RunChannel, request: RunRequest): Promise<RemoteRun> {
+export function openRemoteRun(channel: RunChannel, request: ExecRequest): Promise<RemoteRun> {
   return new Promise((resolve, reject) => {
     const refuse = (status: number, code: string, message: string): void => {
       reject(new ApiError(status, { error: { code, message } }));
@@ -24,8 +24,8 @@ export function openRemoteRun(channel: RunChannel, request: RunRequest): Promise
     if (Buffer.byteLength(JSON.stringify(request)) > maxMessageBytes) {
       return refuse(413, 'too-large', 'the command is longer than 1 MiB: pass the data as input');
     }
-    let told: RemoteResult | null = null;
-    const result = channel.closed.then((reason): RemoteResult => {
+    let told: RemoteRunResult | null = null;
+    const result = channel.closed.then((reason): RemoteRunResult => {
       refuse(502, 'run-lost', reason);
       return told ?? { type: 'lost', reason };
     });
@@ -59,13 +59,13 @@ function controlsOf(channel: RunChannel): Omit<RemoteRun, 'unit' | 'isNew' | 're
   };
 }
 
-async function* outputOf(channel: RunChannel): AsyncGenerator<RunOutput> {
+async function* outputOf(channel: RunChannel): AsyncGenerator<ExecOutput> {
   for await (const { stream, data } of channel.pieces()) {
     if (stream !== 'stdin') yield { stream, data };
   }
 }
 
-function readResult(f: Fields): RemoteResult {
+function readResult(f: JsonFields): RemoteRunResult {
   const type = f.oneOf('type', ['exited', 'not-started', 'unknown', 'lost']);
   if (type !== 'exited') return { type, reason: f.text('reason') };
   return {
@@ -75,7 +75,7 @@ function readResult(f: Fields): RemoteResult {
   };
 }
 
-function read<T>(json: string, readFields: (fields: Fields) => T): T {
+function read<T>(json: string, readFields: (fields: JsonFields) => T): T {
   const parsed = parseRecord(json, readFields);
   if (parsed.type === 'parsed') return parsed.record;
   throw new Error(`a frame cannot be read: ${parsed.problem}`);

@@ -1,4 +1,4 @@
-import type { RunPlaceBody, RunsStoppedBody } from '@muster/protocol';
+import type { RunTargetBody, RunsStoppedBody } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 import { unreachable } from './endpoint.ts';
 import {
@@ -44,9 +44,9 @@ export function runClient(
       return '/v1/local/runs' in paths;
     },
     runPlace: (name: string, machine?: string) =>
-      json<RunPlaceBody>('GET', pathOf(name, 'run-place', machine)),
+      json<RunTargetBody>('GET', pathOf(name, 'run-place', machine)),
     /** Returns a channel for `openRemoteRun`. Nothing is started yet. */
-    connectRun: ({ unit, machine }: RunPlaceBody, signal?: AbortSignal) =>
+    connectRun: ({ unit, machine }: RunTargetBody, signal?: AbortSignal) =>
       connect(pathOf(unit, 'runs', machine), signal),
     connectLocalRun: (signal?: AbortSignal) => connect('/v1/local/runs', signal),
     stopRuns: (name: string, machine?: string) =>

@@ -8,7 +8,7 @@ const timeoutMs = 10_000;
  * @param url - `http://…` or `https://…`
  * @returns null if there is no response
  */
-export function timeAt(
+export function fetchServerTime(
   url: string,
   { tls, signal }: { readonly tls?: ClientTls; readonly signal?: AbortSignal } = {},
 ): Promise<number | null> {

@@ -1,4 +1,4 @@
-import type { SignedNotice } from '@muster/core/recovery';
+import type { SignedRestoreNotice } from '@muster/core/recovery';
 import { UnreachableError } from './endpoint.ts';
 import { collectBody, streamResponseBody } from './read-response.ts';
 import type { HttpCall, TransportOptions } from './transport.ts';
@@ -22,7 +22,7 @@ export function storeClient(transport: TransportOptions) {
   };
   return {
     localStore: (signal: AbortSignal) => textOf({ method: 'GET', signal }),
-    sendNotice: (body: SignedNotice, signal: AbortSignal) =>
+    sendNotice: (body: SignedRestoreNotice, signal: AbortSignal) =>
       textOf({ method: 'PUT', body, signal }),
   };
 }

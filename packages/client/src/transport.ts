@@ -2,12 +2,12 @@ import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { DeployerCheck } from './deployer-check.ts';
 import { parseEndpoints, unreachable, UnreachableError } from './endpoint.ts';
-import type { ClientTls, Endpoint, Target } from './endpoint.ts';
+import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
 import { isPlainAsciiRequest, responseTimeoutError, socketGet } from './socket-get.ts';
 import { StreamAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 
-export interface ApiClientOptions extends Target {
+export interface ApiClientOptions extends ConnectionTarget {
   /**
    * The recorded author of the changes. The name in a client certificate takes precedence.
    */
@@ -34,15 +34,15 @@ interface Destination {
   readonly others: readonly Endpoint[];
   /** The settings for https. Null means Node's default CAs and no client certificate. */
   readonly tls: ClientTls | null;
-  readonly onServers: Target['onServers'];
-  readonly remedy: Target['remedy'];
+  readonly onServers: ConnectionTarget['onServers'];
+  readonly remedy: ConnectionTarget['remedy'];
 }
 
 /**
  * Returns where to retry a request that a unix socket refused with 403, or null for no retry.
  * @param cluster - the fingerprint of the CA of the socket's cluster
  */
-type Fallback = (cluster: string) => Target | null;
+type Fallback = (cluster: string) => ConnectionTarget | null;
 
 export interface TransportOptions extends Destination {
   readonly pool?: Agent | undefined;
@@ -116,7 +116,7 @@ function createAgent({ dial }: Dialer, endpoint: Endpoint, tls: ClientTls | null
 }
 
 /** @throws {BadEndpointError} */
-function destinationOf({ endpoint: list, tls, onServers, remedy }: Target): Destination {
+function destinationOf({ endpoint: list, tls, onServers, remedy }: ConnectionTarget): Destination {
   const [endpoint, ...others] = parseEndpoints(list);
   return { endpoint, others, tls: tls ?? null, onServers, remedy };
 }

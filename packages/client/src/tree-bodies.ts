@@ -2,7 +2,7 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, treeLimits } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, FileSelection } from '@muster/core/files';
 import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
@@ -41,7 +41,7 @@ export async function readManifest(
 export async function readFileSelection(
   answer: AsyncIterable<Uint8Array>,
   manifest: Manifest,
-): Promise<Selection> {
+): Promise<FileSelection> {
   const selection = new Uint8Array(await collectLimitedBody(answer));
   selectedFiles(manifest, selection);
   return selection;

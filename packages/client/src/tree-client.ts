@@ -1,6 +1,6 @@
-import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, FileSelection } from '@muster/core/files';
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
-import { ApiError, nullFor } from './api-error.ts';
+import { ApiError, nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
 import type { HttpCall, TransportOptions } from './transport.ts';
@@ -52,7 +52,7 @@ export function treeClient(
     /** Returns the record of a tree and the machines that have it, or null if it is unknown. */
     tree: (digest: Digest, signal?: AbortSignal) =>
       json<TreeBody>('GET', `/v1/trees/${digest}`, undefined, signal)
-        .catch(nullFor('not-found'))
+        .catch(nullOnErrorCode('not-found'))
         .catch(explainAge),
     /**
      * @throws {ApiError} `not-found` if no machine that was asked has the tree
@@ -63,7 +63,7 @@ export function treeClient(
       return (await bodies()).readManifest(answer, digest);
     },
     /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
-    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
+    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<FileSelection> => {
       const path = pathOf(manifest.digest, '/missing');
       const { packManifest, readFileSelection } = await bodies();
       const upload = [await packManifest(manifest)];
@@ -86,7 +86,7 @@ export function treeClient(
      * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
-    readTree: (digest: Digest, selection: Selection, signal?: AbortSignal) =>
+    readTree: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
       stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
   };
 }

@@ -1,70 +1,81 @@
 /* `@muster/core/files` has everything about the files that travel with units. */
 
 export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
-export { architectureMismatch, unknownFileSupport } from './files/file-needs.ts';
+export { architectureMismatch, whyFilesMayBeUnsupported } from './files/file-needs.ts';
 export { hostPaths } from './files/host-paths.ts';
 export type { HostPath } from './files/host-paths.ts';
 export {
   comparePaths,
   isDigest,
-  leadsOutside,
+  symlinkLeavesTree,
   makeManifest,
   parseManifest,
   treeLimits,
 } from './files/manifest.ts';
 export type { FileEntry, Manifest, ManifestEntry } from './files/manifest.ts';
 export {
-  byPath,
-  kindInTree,
+  indexEntriesByPath,
+  entryKindInTree,
   missingMountPoints,
-  mountPointsIn,
-  resolveInTree,
+  mountPointsToAdd,
+  resolvePathInTree,
 } from './files/mount-points.ts';
-export type { Entries } from './files/mount-points.ts';
-export { layoutOf, lineAt, mountAround } from './files/mounts.ts';
-export type { Layout } from './files/mounts.ts';
+export type { TreeEntriesByPath } from './files/mount-points.ts';
+export { mountLayoutOf, optionLineAt, enclosingMount } from './files/mounts.ts';
+export type { MountLayout } from './files/mounts.ts';
 export {
   hasSpecifier,
-  isSpoiledByName,
+  unitNameMakesPathUnsafe,
   pathBelow,
   pathExpander,
-  unescapedName,
+  unescapeUnitNamePart,
 } from './files/paths.ts';
 export { selectedFiles, selectFiles } from './files/selection.ts';
-export type { Selection } from './files/selection.ts';
-export { downloadKey, placeOf, readSources } from './files/sources.ts';
+export type { FileSelection } from './files/selection.ts';
+export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';
 export {
-  boundSources,
+  sourcesWithDigests,
   filesSection,
   isTreeOption,
   mayHaveTrees,
-  placesOfTrees,
+  treeDigestsBySource,
   readTreeLine,
-  sourcesFor,
-  treeOption,
+  sourcesForArchitecture,
+  treeLineFor,
   treesNamedIn,
-  writtenTree,
+  recordedTreeDigest,
 } from './files/tree-lines.ts';
-export type { BoundSource } from './files/tree-lines.ts';
+export type { SourceWithDigest } from './files/tree-lines.ts';
 export {
   needsHostsFile,
-  placeFiles,
-  storedImageRepository,
-  withSharedLabel,
+  addTreeMounts,
+  treeImageRepository,
+  withSharedSelinuxLabel,
 } from './files/tree-mounts.ts';
-export type { StoredImage } from './files/tree-mounts.ts';
-export type { CopyRegistry, TreeRecords, TreeSource } from './interfaces/copy-registry.ts';
+export type { ImageInTree } from './files/tree-mounts.ts';
+export type {
+  TreeCopyRegistry,
+  TreeRecords,
+  TreeSourceMachine,
+} from './interfaces/copy-registry.ts';
 export type { TreeRegistry } from './interfaces/tree-registry.ts';
 export type {
-  AddOptions,
+  AddTreeOptions,
   FileStream,
   TreeStore,
-  TreeSupply,
-  UnitHost,
+  TreeProvider,
+  TreeMountHost,
 } from './interfaces/tree-store.ts';
-export { checkFiles, layoutProblems } from './lint/check-files.ts';
-export { isSpareCopy } from './model/tree.ts';
-export type { Digest, Keepers, Tree, TreeCopy, TreeSize, TreeStanding } from './model/tree.ts';
-export { downloadPhrase } from './model/unit-state.ts';
-export type { Download } from './model/unit-state.ts';
+export { checkFilesOption, mountLayoutProblems } from './lint/check-files.ts';
+export { isSpareTreeCopy } from './model/tree.ts';
+export type {
+  Digest,
+  Keepers,
+  Tree,
+  TreeCopy,
+  TreeSize,
+  TreeReplicationStatus,
+} from './model/tree.ts';
+export { describeDownload } from './model/unit-state.ts';
+export type { PendingDownload } from './model/unit-state.ts';

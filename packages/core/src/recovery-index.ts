@@ -1,73 +1,98 @@
 /* `@muster/core/recovery` has everything about the health of servers, and about restores. */
 
-export { heldUndos, orderedAt } from './acceptance/pending-undos.ts';
+export { undosPendingInHold, revisionRequestedAt } from './acceptance/pending-undos.ts';
 export {
-  acceptanceOutcomes,
-  isVetoed,
-  lastLaunched,
-  previewAcceptance,
-  startsUnit,
+  restoreAcceptanceOutcomes,
+  wasStoppedDuringHold,
+  lastLaunchedKeptCopy,
+  previewRestoreAcceptance,
+  startsAfterAcceptance,
 } from './acceptance/preview.ts';
-export type { AcceptancePreview, AcceptedCopy, Relocation } from './acceptance/preview.ts';
+export type {
+  RestoreAcceptancePreview,
+  CopyAfterAcceptance,
+  KeptUnitRelocation,
+} from './acceptance/preview.ts';
 export type {
   AcceptStoreRequest,
   RecoverRequest,
   RestoreRequest,
   SetAddressRequest,
 } from './interfaces/setup.ts';
-export type { Kept } from './model/unit-state.ts';
-export { keptExcerpt } from './recovery/kept.ts';
-export type { KeptCopy, KeptFile, KeptFileStore, Release, ReleaseWrite } from './recovery/kept.ts';
-export { isSameStore, judgeNotice, noticeOutcomes } from './recovery/notice.ts';
+export type { KeptUnitInfo } from './model/unit-state.ts';
+export { keptUnitFileExcerpt } from './recovery/kept.ts';
 export type {
-  Follower,
-  MemberData,
-  Notice,
-  NoticeOutcome,
-  RestoreMark,
-  SignedNotice,
+  KeptCopy,
+  KeptFile,
+  KeptFileStore,
+  KeptCopyRelease,
+  KeptReleaseWrite,
+} from './recovery/kept.ts';
+export { isSameRestore, evaluateRestoreNotice, restoreNoticeOutcomes } from './recovery/notice.ts';
+export type {
+  RestoreNoticeRecipient,
+  EtcdLogPosition,
+  RestoreNotice,
+  RestoreNoticeOutcome,
+  RestoreIdentity,
+  SignedRestoreNotice,
   StoreReport,
   StoreState,
 } from './recovery/notice.ts';
-export { holdStates, isHeld, keptNote, RestoreHeldError } from './recovery/restore.ts';
-export type { HoldState, KnownMachine, Restore } from './recovery/restore.ts';
+export {
+  restoreHoldStates,
+  isRestorePending,
+  keptCopyNote,
+  RestoreHeldError,
+} from './recovery/restore.ts';
+export type { RestoreHoldState, MachineInBackup, Restore } from './recovery/restore.ts';
 export {
   isCertificateExpiring,
   isDatabaseFull,
   isDiskLow,
-  strayReasons,
-  turnHolder,
+  strayMachineReasons,
+  serverInMaintenance,
 } from './recovery/server-health.ts';
 export type {
   BackupHealth,
-  DueMaintenance,
-  MemberHealth,
-  ReportedHealth,
+  DueEtcdMaintenance,
+  EtcdMemberHealth,
+  ServerHealthExtras,
   ServerHealth,
-  ServerTurn,
-  Stray,
+  MaintenanceTurn,
+  StrayMachine,
 } from './recovery/server-health.ts';
 export {
-  countVotes,
+  quorumStatusOf,
   hasStoppedMember,
   isMemberDown,
   lacksMajority,
   lostAddressRemedy,
   noMajorityRemedy,
-  serverOccupations,
-  spareVotes,
+  serverBusyReasons,
+  tolerableVoterFailures,
   stoppedMemberRemedy,
-  votesPhrase,
+  describeQuorum,
 } from './recovery/servers.ts';
-export type { SeenMember, SeenServer, ServerSurvey, Votes } from './recovery/servers.ts';
+export type {
+  SurveyedEtcdMember,
+  SurveyedServer,
+  ServerSurvey,
+  QuorumStatus,
+} from './recovery/servers.ts';
 export {
-  isReleased,
+  isKeptCopyReleased,
   keptCopies,
   keptCopiesOf,
-  keptDifference,
-  outlivesOrder,
+  keptCopyDifference,
+  keptCopyBlocksDestroy,
 } from './status/kept-copies.ts';
-export { judgeTurn, leaseBoundUnit, pauseRisk, planTurn } from './status/maintenance-turn.ts';
-export type { TurnFacts, TurnPlan } from './status/maintenance-turn.ts';
-export { strayAddresses, twoClustersRemedy } from './status/restore-causes.ts';
+export {
+  evaluateMaintenanceTurn,
+  findLeaseBoundUnit,
+  etcdPauseWarning,
+  planMaintenanceTurn,
+} from './status/maintenance-turn.ts';
+export type { MaintenanceTurnInput, MaintenanceTurnPlan } from './status/maintenance-turn.ts';
+export { strayMachineAddresses, twoClustersRemedy } from './status/restore-causes.ts';
 export { rebootsAsPlanned } from './status/server-causes.ts';

@@ -2,9 +2,9 @@
 
 export type { CertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
-export type { PortStore, UnitPorts } from './interfaces/unit-ports.ts';
-export { isProxyCredential, proxyCredentials } from './model/credential.ts';
-export { autoPort, autoPorts, routeHostProblem, routePathProblem } from './model/route.ts';
+export type { AutoPortStore, AssignedPorts } from './interfaces/unit-ports.ts';
+export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
+export { autoPort, autoPortRange, routeHostProblem, routePathProblem } from './model/route.ts';
 export type {
   AcmeAccount,
   CertificateOrder,
@@ -15,15 +15,20 @@ export type {
   RouteHost,
   RoutePath,
 } from './model/route.ts';
-export { copiesByRoute, getsRequests, routeKey, tableOf } from './routes/backends.ts';
-export type { RouteCopy } from './routes/backends.ts';
-export { hostUses, hostUsesOf } from './routes/host-references.ts';
-export type { HostUse } from './routes/host-references.ts';
+export {
+  backendsByRoute,
+  receivesProxyRequests,
+  routeKey,
+  activeBackends,
+} from './routes/backends.ts';
+export type { RouteBackend } from './routes/backends.ts';
+export { routeHostRefs, routeHostRefsOf } from './routes/host-references.ts';
+export type { RouteHostRef } from './routes/host-references.ts';
 export { certificateFinder } from './routes/proxy-credentials.ts';
 export type { CertificateCredential } from './routes/proxy-credentials.ts';
 export { findProxy, haproxyMismatch } from './routes/proxy-unit.ts';
 export { certificateStates } from './status/certificate-status.ts';
-export { hasLapsed } from './status/condition.ts';
+export { hasBecomeUnhealthy } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';
 export { routesStatus } from './status/route-status.ts';
 export type { RouteStatus } from './status/route-status.ts';

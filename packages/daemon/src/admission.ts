@@ -1,6 +1,6 @@
-import { clonedProblem, ConfigError, DuplicateMachineFile } from '@muster/host';
+import { machineIdMismatchMessage, ConfigError, DuplicateMachineFile } from '@muster/host';
 import type { Config } from '@muster/host';
-import { Admission, expiryProblem } from '@muster/servers';
+import { MachineAdmission, checkCertificateExpiry } from '@muster/servers';
 import type { DaemonOptions } from './daemon-context.ts';
 
 const duplicateReason =
@@ -9,7 +9,7 @@ const duplicateReason =
 /** @throws {ConfigError} if the certificates were issued for another machine id */
 export function assertOwnMembership({ membership }: Config, machine: string): void {
   if (membership === undefined || membership.machine === machine) return;
-  throw new ConfigError([clonedProblem(membership)]);
+  throw new ConfigError([machineIdMismatchMessage(membership)]);
 }
 
 /**
@@ -20,10 +20,12 @@ export function assertOwnMembership({ membership }: Config, machine: string): vo
 export async function createAdmission(
   { config, hasAgent, clock, log }: DaemonOptions,
   bootId: string,
-): Promise<Admission> {
+): Promise<MachineAdmission> {
   const expiry =
-    config.membership?.etcd === null ? await expiryProblem(config.state, clock.now()) : null;
-  if (expiry !== null || !hasAgent) return new Admission(expiry);
+    config.membership?.etcd === null
+      ? await checkCertificateExpiry(config.state, clock.now())
+      : null;
+  if (expiry !== null || !hasAgent) return new MachineAdmission(expiry);
   const refusedIn = await new DuplicateMachineFile(config.runtime, log).load(bootId);
-  return new Admission(refusedIn === bootId ? duplicateReason : null);
+  return new MachineAdmission(refusedIn === bootId ? duplicateReason : null);
 }

@@ -1,5 +1,10 @@
 import type { Log } from '@muster/core';
-import { advertisedApiUrl, checkCertificates, hostOf, readAddress } from '@muster/host';
+import {
+  advertisedApiUrl,
+  checkCertificates,
+  certificateHostOfUrl,
+  readMachineAddress,
+} from '@muster/host';
 import type { CertificateReport, ComponentContext, Config } from '@muster/host';
 import { formatListenAddress } from './daemon-api.ts';
 
@@ -11,7 +16,7 @@ const checkEveryMs = 24 * 3_600_000;
  */
 export async function checkConfiguredCertificates(config: Config): Promise<CertificateReport> {
   const listen = config.api.listen.map(formatListenAddress);
-  const url = advertisedApiUrl(listen, await readAddress(config.machine.address), true);
+  const url = advertisedApiUrl(listen, await readMachineAddress(config.machine.address), true);
   return checkCertificates(config, { host: certifiedHost(config, url), now: Date.now() });
 }
 
@@ -20,7 +25,7 @@ export async function checkConfiguredCertificates(config: Config): Promise<Certi
  * `init` or `join` identify each other by machine id, so their certificates need no address.
  */
 function certifiedHost({ membership }: Config, url: string | null): string | null {
-  return url === null || membership !== undefined ? null : hostOf(url);
+  return url === null || membership !== undefined ? null : certificateHostOfUrl(url);
 }
 
 /**

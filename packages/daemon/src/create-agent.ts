@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { Agent, OwnAddresses } from '@muster/agent';
+import { Agent, LocalAddressWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
@@ -106,7 +106,7 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
     trees: files.trees,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
-    addresses: new OwnAddresses(machine.id, registry.addresses, clock),
+    addresses: new LocalAddressWatcher(machine.id, registry.addresses, clock),
     proxies: registry.proxy,
     registry: retirement.agentRegistry(),
     systemd,

@@ -3,9 +3,9 @@ import type { Alerts } from '@muster/alerts';
 import { KeptUnitsFile } from '@muster/host';
 import type { TreeService } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
-import type { MemberComponent, ServerHealthComponent } from '@muster/servers';
+import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
-import type { MachineRunner, UseMeter } from '@muster/systemd';
+import type { MachineRunner, UsageMeter } from '@muster/systemd';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -17,9 +17,9 @@ const lintTimeoutMs = 10_000;
 export interface ApiBackends {
   readonly files: TreeService;
   readonly health: ServerHealthComponent;
-  readonly member: MemberComponent | null;
+  readonly member: MembershipComponent | null;
   readonly runner: MachineRunner;
-  readonly meter: UseMeter;
+  readonly meter: UsageMeter;
   readonly alerts: Alerts;
 }
 

@@ -1,13 +1,18 @@
-import { AssignmentCache, KeptFiles, OfflineStart, offlineStartBarrier } from '@muster/agent';
+import {
+  AssignmentCache,
+  KeptUnitFileCollector,
+  OfflineStart,
+  offlineStartBlocker,
+} from '@muster/agent';
 import { AssignmentFile, DuplicateMachineFile, KeptUnitsFile } from '@muster/host';
-import { expiryProblem } from '@muster/servers';
+import { checkCertificateExpiry } from '@muster/servers';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Starts the units of this machine if etcd is unreachable after a boot. */
 export interface OfflineStartComponent {
   readonly offlineStart: OfflineStart;
   readonly assignmentCache: AssignmentCache;
-  readonly keptFiles: KeptFiles;
+  readonly keptFiles: KeptUnitFileCollector;
   /** Records that another live machine has the same machine id. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
   /** Undoes the record of `onDuplicate` once the cluster accepts this machine. Never rejects. */
@@ -28,13 +33,20 @@ export async function createOfflineStart(context: DaemonContext): Promise<Offlin
     clock,
     log,
     afterMs: config.agent.offlineMs,
-    barrier: offlineStartBarrier({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
+    barrier: offlineStartBlocker({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
   });
   const expiry =
-    config.membership === undefined ? null : await expiryProblem(config.state, clock.now());
+    config.membership === undefined
+      ? null
+      : await checkCertificateExpiry(config.state, clock.now());
   if (expiry !== null) offlineStart.forbid(expiry);
   const store = new KeptUnitsFile(config.state);
-  const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log });
+  const keptFiles = new KeptUnitFileCollector({
+    registry: registry.agent,
+    store,
+    assignments,
+    log,
+  });
   const assignmentCache = new AssignmentCache({
     registry: registry.agent,
     assignments,

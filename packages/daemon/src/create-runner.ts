@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { confinedProblem, placeUnit } from '@muster/agent';
+import { checkConfinedUnit, resolveUnitFiles } from '@muster/agent';
 import { NotFoundError } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import { createHostClashCheck, openUnitHost } from '@muster/provision';
 import type { TreeService } from '@muster/provision';
-import { MachineRunner, matchesHash, Podman } from '@muster/systemd';
+import { MachineRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Creates the component that executes the commands of `musterctl run` on this machine. */
@@ -30,13 +30,14 @@ export function createRunner(context: DaemonContext, files: TreeService): Machin
       const text = await storedText(hash);
       if (treesNamedIn(text).length === 0) return text;
       const unitHost = openUnitHost({ running: { ...running, config }, env });
-      return placeUnit(unit, text, { trees: files.trees, unitHost }).text;
+      return resolveUnitFiles(unit, text, { trees: files.trees, unitHost }).text;
     },
-    confinedProblem: async (unit, { hash, text }) => {
-      if (!matchesHash(text, hash)) return 'its file was changed on this machine: restart it';
+    checkConfinedUnit: async (unit, { hash, text }) => {
+      if (!matchesUnitFileHash(text, hash))
+        return 'its file was changed on this machine: restart it';
       // The installed file also has mounts for its trees, which the confinement rules forbid.
       const stored = treesNamedIn(text).length === 0 ? text : await storedText(hash);
-      return confinedProblem(unit, stored, hostClash);
+      return checkConfinedUnit(unit, stored, hostClash);
     },
     whileStopping: () => stopDeadline.extend('The commands of musterctl run are stopped'),
   });

@@ -7,7 +7,7 @@ import type {
   Peers,
   TlsMaterial,
 } from '@muster/api';
-import type { RunResult } from '@muster/core';
+import type { ExecResult } from '@muster/core';
 import type { Config, ListenAddress } from '@muster/host';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 
@@ -80,7 +80,7 @@ export class DaemonApi {
     return advertisedApiUrl(this.#bound, address, this.#tls !== null);
   }
 
-  runOwnCommand(command: OwnCommand): Promise<RunResult> {
+  runOwnCommand(command: OwnCommand): Promise<ExecResult> {
     return this.#server.runOwnCommand(command);
   }
 

@@ -12,7 +12,7 @@ import {
   StoreIdentityFile,
 } from '@muster/host';
 import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
-import { removeNames } from '@muster/provision';
+import { removeNamesFromHostsFiles } from '@muster/provision';
 import { runSetupProcess } from '@muster/setup';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';
@@ -50,7 +50,7 @@ async function main(): Promise<number> {
       process.stdout.write('the configuration is valid\n');
       return 0;
     case 'remove-names': {
-      const problem = await removeNames((await load(command.flags)).config);
+      const problem = await removeNamesFromHostsFiles((await load(command.flags)).config);
       if (problem !== null) process.stderr.write(`musterd: ${problem}\n`);
       return problem === null ? 0 : exitFailure;
     }

@@ -10,7 +10,7 @@ import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { until } from '../../registry/src/testing/fixture.ts';
 import { loadConfig } from '../../host/src/config/config.ts';
-import { readFacts } from '../../host/src/machine/facts.ts';
+import { readSystemFacts } from '../../host/src/machine/facts.ts';
 import { createClock } from '../../host/src/runtime/clock.ts';
 import { acceptStore } from '../../setup/src/setup/accept-store.ts';
 import { createLog } from '../../telemetry/src/log.ts';
@@ -97,7 +97,7 @@ function suite(): void {
     const lines: string[] = [];
     const setup = {
       config: (await loadConfig({ ...input, env: manager.env })).config,
-      facts: await readFacts(null),
+      facts: await readSystemFacts(null),
       membership: null,
       clock: createClock(),
       log: createLog('error', { write: () => undefined }),
@@ -128,7 +128,7 @@ function suite(): void {
       /it was restored.*\n {2}new.service will be kept.*\nGo on with the restored/,
     );
     await untilKept('new.service');
-    const { files } = await client.keptFiles((await readFacts(null)).id);
+    const { files } = await client.keptFiles((await readSystemFacts(null)).id);
     const file = files.find(({ unit }) => unit === 'new.service')?.text ?? '';
     await client.writeUnits([{ name: 'new.service', file, desiredState: 'launched' }]);
     await untilKept();

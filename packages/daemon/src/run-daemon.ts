@@ -1,12 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
-import type { RunResult } from '@muster/core';
-import { readCapacity, readFacts, readMachineFeatures } from '@muster/host';
-import type { Facts, UpdateMachine } from '@muster/host';
+import type { ExecResult } from '@muster/core';
+import { readCapacity, readSystemFacts, readMachineFeatures } from '@muster/host';
+import type { SystemFacts, UpdateMachine } from '@muster/host';
 import { createHostsController, createTreeService } from '@muster/provision';
-import { createMember, createServerHealth, startDevEtcd } from '@muster/servers';
-import { UseMeter } from '@muster/systemd';
+import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
+import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup } from '@muster/telemetry';
 import { assertOwnMembership, createAdmission } from './admission.ts';
 import {
@@ -39,7 +39,7 @@ interface Services extends ApiBackends {
  */
 export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Promise<void> {
   const { config, clock, log } = options;
-  const facts = await readFacts(config.machine.address);
+  const facts = await readSystemFacts(config.machine.address);
   const capacity = await readCapacity(config);
   assertOwnMembership(config, facts.id);
   const machine = { ...facts, apiUrl: null, metadata: config.machine.metadata, capacity };
@@ -83,7 +83,7 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
   }
 }
 
-function createServices(context: DaemonContext, facts: Facts, signal: AbortSignal): Services {
+function createServices(context: DaemonContext, facts: SystemFacts, signal: AbortSignal): Services {
   const { config, running, registry, metrics, env, clock, log } = context;
   const files = createTreeService(context, {
     architecture: facts.architecture,
@@ -91,20 +91,20 @@ function createServices(context: DaemonContext, facts: Facts, signal: AbortSigna
     peers: (machine, apiUrl) => api.peers(machine, apiUrl),
   });
   const health = createServerHealth(context);
-  const member = createMember(context, {
+  const member = createMembershipComponent(context, {
     health,
     files,
     reloadApi: () => api.listen(running.config.api, running.machine.address),
     requestReload: () => context.reloads.request(),
   });
   const runner = createRunner(context, files);
-  const meter = new UseMeter({ manager: config.agent.manager, env, clock, signal });
+  const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
   metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
   const alerts = createAlerts({
     units: registry.units,
     access: member === null ? null : registry.access,
     servers: health.watch,
-    runUnit: (command): Promise<RunResult> => api.runOwnCommand(command),
+    runUnit: (command): Promise<ExecResult> => api.runOwnCommand(command),
     metrics,
     clock,
     log: log.child({ component: 'notify' }),

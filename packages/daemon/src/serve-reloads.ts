@@ -1,6 +1,6 @@
 import type { OfflineStart } from '@muster/agent';
 import { untilAborted } from '@muster/core';
-import { readAddress, readCapacity } from '@muster/host';
+import { readMachineAddress, readCapacity } from '@muster/host';
 import type { Scheduler } from '@muster/scheduler';
 import { warnOfCertificates } from './certificate-warnings.ts';
 import type { AgentComponent } from './create-agent.ts';
@@ -26,7 +26,7 @@ export function serveReloads(
   stopSignal: AbortSignal,
 ): Pick<ReloadTargets, 'publish'> {
   const { running, reloads, loadConfig, metrics, sdNotify, log } = context;
-  const sources = { config: loadConfig, address: readAddress, capacity: readCapacity };
+  const sources = { config: loadConfig, address: readMachineAddress, capacity: readCapacity };
   const targets: ReloadTargets = {
     listen: (config, address) => api.listen(config.api, address),
     apply: (config) => {

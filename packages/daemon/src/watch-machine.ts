@@ -1,14 +1,14 @@
-import { timeAt } from '@muster/client';
+import { fetchServerTime } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import {
-  lostAddressProblem,
+  lostAddressMessage,
   podmanVersionReaders,
   readApiTls,
   readHaproxyVersion,
 } from '@muster/host';
 import type { UpdateMachine } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
-import { spareAddress, watchAddress } from '@muster/setup';
+import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
 import { watchClock } from './presence/clock-watch.ts';
 import { watchDisks } from './presence/disk-watch.ts';
 import { watchFacts } from './presence/facts-watch.ts';
@@ -49,9 +49,12 @@ export async function watchMachineProblems(
       clock,
       log,
       leader: () => registry.leader(),
-      timeAt: async (url) => {
+      fetchServerTime: async (url) => {
         const { tls } = running.config.api;
-        return timeAt(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
+        return fetchServerTime(url, {
+          signal,
+          ...(tls !== null && { tls: await readApiTls(tls) }),
+        });
       },
       onStep: () => member?.checkCertificates(),
       onSkew: (clockSkew) => updateMachine({ clockSkew }),
@@ -63,17 +66,17 @@ export async function watchMachineProblems(
   if (membership !== undefined && membership.address !== null) {
     const { address } = membership;
     const onChange = async (isLost: boolean): Promise<void> => {
-      const spare = await spareAddress(membership);
+      const spare = await fallbackAddress(membership);
       const configured = running.config.machine.address;
       updateMachine({
         lostAddress: isLost ? address : undefined,
         address: isLost && configured === address ? spare : configured,
       });
       health.own.report({ lacksAddress: isLost || undefined });
-      api.outageReason = isLost ? lostAddressProblem(address) : null;
+      api.outageReason = isLost ? lostAddressMessage(address) : null;
       status.changed();
     };
-    watches.push(watchAddress({ address, clock, log, onChange }, signal));
+    watches.push(watchForAddressLoss({ address, clock, log, onChange }, signal));
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);

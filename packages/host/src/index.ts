@@ -4,31 +4,36 @@ export { configKeyNames } from './config/config-keys.ts';
 export type { ConfigKey } from './config/config-keys.ts';
 export type { Config } from './config/config-model.ts';
 export type { Environment } from './config/config-sources.ts';
-export { endpoint, maxSocketPathBytes } from './config/config-values.ts';
+export { etcdEndpointFormat, maxSocketPathBytes } from './config/config-values.ts';
 export type { ListenAddress } from './config/config-values.ts';
-export { ConfigError, loadConfig, loadOperatorConfig, loadSystemConfig } from './config/config.ts';
+export {
+  ConfigError,
+  loadConfig,
+  loadConfigWithoutMembership,
+  loadSystemConfig,
+} from './config/config.ts';
 export { etcdTlsOf } from './config/member-config.ts';
 export {
-  bracketed,
-  clonedProblem,
-  etcdAccess,
+  bracketIpv6,
+  machineIdMismatchMessage,
+  etcdConnectionOf,
   hostAndPort,
   isEtcdLocation,
-  leavingProblem,
+  leaveInProgressMessage,
   ports,
   readMembership,
   restoreMarkPath,
-  restoringProblem,
-  roleKey,
+  restoreInterruptedMessage,
+  roleMetadataKey,
   tlsPaths,
-  urlOf,
+  serviceUrl,
 } from './config/membership.ts';
 export type { EtcdLocation, ExternalEtcd, Membership } from './config/membership.ts';
 export {
-  addressTowards,
+  sourceAddressFor,
   isOwnAddress,
-  lostAddressProblem,
-  memberAddress,
+  lostAddressMessage,
+  currentListenAddress,
 } from './config/own-address.ts';
 export type { DaemonFlags } from './config/resolve-config.ts';
 export type { ComponentContext, RunningConfig, UpdateMachine } from './config/running-config.ts';
@@ -37,17 +42,17 @@ export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';
 export {
   podmanVersionReaders,
-  readAddress,
-  readFacts,
+  readMachineAddress,
+  readSystemFacts,
   readMachineFeatures,
 } from './machine/facts.ts';
-export type { Facts } from './machine/facts.ts';
+export type { SystemFacts } from './machine/facts.ts';
 export { readHaproxyVersion } from './machine/haproxy.ts';
-export { advertisedApiUrl, hostOf } from './machine/advertised-url.ts';
-export { readMissingSandboxFeatures, systemdVersionIn } from './machine/sandbox-features.ts';
+export { advertisedApiUrl, certificateHostOfUrl } from './machine/advertised-url.ts';
+export { readMissingSandboxFeatures, systemdVersionFromMaps } from './machine/sandbox-features.ts';
 export { createClock } from './runtime/clock.ts';
-export { errorCode, unlessCode } from './runtime/error-code.ts';
-export { runProgram, systemctl } from './runtime/run-program.ts';
+export { errorCode, fallbackOnErrorCodes } from './runtime/error-code.ts';
+export { runProgramOrThrow, systemctl } from './runtime/run-program.ts';
 export { AssignmentFile } from './state-files/assignment-file.ts';
 export {
   readFileIfPresent,
@@ -63,5 +68,5 @@ export { FileLeaseStore } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
 export { isDiskFullError } from './state-files/disk-full.ts';
 export { AutoPortsFile } from './state-files/auto-ports-file.ts';
-export { isRecord, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
+export { isJsonObject, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
 export { StoreIdentityFile } from './state-files/store-identity-file.ts';

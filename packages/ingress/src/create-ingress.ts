@@ -1,18 +1,18 @@
-import type { FetchValue } from '@muster/agent';
+import type { FetchCredentialValue } from '@muster/agent';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import { CertificateKeeper } from './certificates/certificate-controller.ts';
+import { CertificateController } from './certificates/certificate-controller.ts';
 import { createCertificateIssuers } from './certificates/create-issuers.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';
-import { ProxyKeeper } from './proxy/proxy-controller.ts';
+import { ProxyController } from './proxy/proxy-controller.ts';
 import { connectOverTcp } from './proxy/reachability.ts';
 
 /** Creates the controller of this machine's HAProxy. The agent runs it. */
 export function createProxyController(
   { config, registry, clock, log }: ComponentContext & { readonly registry: Registry },
-  fetch: FetchValue,
-): ProxyKeeper {
-  return new ProxyKeeper({
+  fetch: FetchCredentialValue,
+): ProxyController {
+  return new ProxyController({
     host: new LocalHaproxy({ config, clock }),
     registry,
     fetch,
@@ -26,8 +26,8 @@ export function createProxyController(
 export function createCertificateController(
   { clock, log }: ComponentContext,
   stopSignal: AbortSignal,
-): CertificateKeeper {
-  return new CertificateKeeper({
+): CertificateController {
+  return new CertificateController({
     issuers: createCertificateIssuers(clock),
     clock,
     log: log.child({ component: 'certificates' }),

@@ -1,10 +1,10 @@
-export { CertificateKeeper } from './certificates/certificate-controller.ts';
-export type { Issuers } from './certificates/issuers.ts';
+export { CertificateController } from './certificates/certificate-controller.ts';
+export type { CertificateIssuers } from './certificates/issuers.ts';
 export { createCertificateController, createProxyController } from './create-ingress.ts';
 export { LocalHaproxy } from './proxy/local-haproxy.ts';
-export type { ProxyHost, StoredProxy } from './proxy/haproxy-driver.ts';
-export { ProxyKeeper } from './proxy/proxy-controller.ts';
-export type { ProxyCommand, RunningProxy } from './haproxy/commands.ts';
-export { certificateFile, proxyFile } from './haproxy/config-file.ts';
+export type { HaproxyDriver, PersistedProxyState } from './proxy/haproxy-driver.ts';
+export { ProxyController } from './proxy/proxy-controller.ts';
+export type { HaproxyCommand, HaproxyRuntimeState } from './haproxy/commands.ts';
+export { certificateFileName, renderHaproxyConfig } from './haproxy/config-file.ts';
 export type { ProxyStructure } from './haproxy/config-file.ts';
-export { backendOf } from './haproxy/tables.ts';
+export { backendNameOf } from './haproxy/tables.ts';

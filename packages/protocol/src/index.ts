@@ -29,7 +29,7 @@ export type {
   StateFacts,
   UnitFacts,
 } from './schemas/event.ts';
-export { positionAfter, splitLines } from './journal.ts';
+export { journalPositionAfter, splitLines } from './journal.ts';
 export type {
   JournalEntry,
   JournalLine,
@@ -40,7 +40,7 @@ export type {
 export { formatSse, parseSse, sseComment, sseRetry } from './sse.ts';
 export type { ServerSentEvent } from './sse.ts';
 export { recordTransition, shortHash, shortMachineId } from './schemas/transition.ts';
-export { ListCopy, longPollTimeoutMs, rowKeys } from './list-changes.ts';
+export { ListCache, longPollTimeoutMs, rowKeys } from './list-changes.ts';
 export type {
   CredentialListBody,
   CredentialValueBody,
@@ -53,7 +53,7 @@ export type { RouteAuthorityBody, RoutesBody } from './schemas/route-responses.t
 export type { TimersBody } from './schemas/timer-responses.ts';
 export type { TreeBody, TreesBody, TreeStoredBody } from './schemas/tree-schemas.ts';
 export type {
-  GroupPatch,
+  UpdateGroupPatch,
   RebootBegunBody,
   UpdateGroupWrittenBody,
   UpdatesBody,
@@ -87,10 +87,10 @@ export type AbsentMachineBody = BodyOf<typeof machines.absentMachine>;
 export type BrakeBody = BodyOf<typeof machines.brakeResponse>;
 export type BrakeStatusBody = BodyOf<typeof machines.brakeStatusResponse>;
 export type LossesAcceptedBody = BodyOf<typeof machines.lossesAcceptedResponse>;
-export type ForgottenBody = BodyOf<typeof machines.machineForgottenResponse>;
-export type MachineUseBody = BodyOf<typeof machines.machineUsageResponse>;
-export type UseBody = BodyOf<typeof use.usageResponse>;
-export type UseQuery = BodyOf<typeof use.usageQuery>;
+export type MachineForgottenBody = BodyOf<typeof machines.machineForgottenResponse>;
+export type MachineUsageBody = BodyOf<typeof machines.machineUsageResponse>;
+export type UsageBody = BodyOf<typeof use.usageResponse>;
+export type UsageQuery = BodyOf<typeof use.usageQuery>;
 export type CordonBody = BodyOf<typeof machines.cordonResponse>;
 export type MetadataBody = BodyOf<typeof machines.metadataResponse>;
 
@@ -99,7 +99,7 @@ export type UnitsBody = BodyOf<typeof units.unitsResponse>;
 export type UnitDetailBody = BodyOf<typeof units.unitDetailResponse>;
 export type UnitStateBody = BodyOf<typeof units.stateResponse>;
 export type StatesBody = BodyOf<typeof units.statesResponse>;
-export type FailuresBody = NonNullable<UnitBody['failures']>;
+export type RescheduleFailuresBody = NonNullable<UnitBody['failures']>;
 export type UnitResultBody = BodyOf<typeof units.unitResult>;
 export type UnitsWrittenBody = BodyOf<typeof units.unitsWrittenResponse>;
 export type DestroyResultBody = BodyOf<typeof units.destroyResult>;
@@ -113,13 +113,13 @@ export type RetryBody = BodyOf<typeof changes.retryResponse>;
 export type WaitLine = BodyOf<typeof wait.waitLine>;
 
 /** A machine that asks to join. */
-export type Applicant = BodyOf<typeof access.joiningMachine>;
+export type JoiningMachine = BodyOf<typeof access.joiningMachine>;
 export type JoinRequest = BodyOf<typeof access.joinRequest>;
-export type Credentials = BodyOf<typeof access.issuedCertificatesResponse>;
+export type IssuedCertificates = BodyOf<typeof access.issuedCertificatesResponse>;
 export type TokenRequest = BodyOf<typeof access.tokenRequest>;
 export type TokenBody = BodyOf<typeof access.tokenResponse>;
 export type NewTokenBody = BodyOf<typeof access.newTokenResponse>;
-export type HolderBody = BodyOf<typeof access.identityResponse>;
+export type IdentityBody = BodyOf<typeof access.identityResponse>;
 
 export type DrainRequest = BodyOf<typeof requests.drainRequest>;
 export type DrainBody = BodyOf<typeof moves.drainResponse>;
@@ -131,7 +131,7 @@ export type MoveBegunBody = BodyOf<typeof moves.moveBegunResponse>;
 export type ProjectRequest = BodyOf<typeof projects.projectRequest>;
 export type ProjectPlanBody = BodyOf<typeof projects.projectPlanResponse>;
 export type UnitChangeBody = ProjectPlanBody['changes'][number];
-export type AppliedBody = BodyOf<typeof projects.projectAppliedResponse>;
+export type ProjectAppliedBody = BodyOf<typeof projects.projectAppliedResponse>;
 export type ProjectsBody = BodyOf<typeof projects.projectsResponse>;
 export type RolloutBody = BodyOf<typeof projects.rolloutResponse>;
 export type RevisionsBody = BodyOf<typeof projects.revisionsResponse>;
@@ -143,7 +143,7 @@ export type RebalanceBegunBody = BodyOf<typeof cluster.rebalanceBegunResponse>;
 export type RebalanceStoppedBody = BodyOf<typeof cluster.rebalanceStoppedResponse>;
 export type RebalancePlanBody = BodyOf<typeof cluster.rebalancePlanResponse>;
 
-export type RunPlaceBody = BodyOf<typeof runs.runTargetResponse>;
+export type RunTargetBody = BodyOf<typeof runs.runTargetResponse>;
 export type RunsStoppedBody = BodyOf<typeof runs.runsStoppedResponse>;
 export type LimitsBody = BodyOf<typeof limits.limitsResponse>;
 export type LimitsRequest = BodyOf<typeof limits.limitsRequest>;

@@ -8,7 +8,7 @@ export type JournalEntry = Extract<JournalLine, { type: 'entry' }>;
 export type LocalJournalLine = BodyOf<typeof schemas.localJournalLine>;
 
 /** Advances a journal position past an entry. The client does so too, to resume at any server. */
-export function positionAfter(
+export function journalPositionAfter(
   position: JournalPosition,
   { at, cursor }: JournalEntry,
 ): JournalPosition {

@@ -19,7 +19,7 @@ interface Changes {
 }
 
 /** A client's cached list. It is kept up to date with the responses to `?since=`. */
-export class ListCopy<Row> {
+export class ListCache<Row> {
   readonly #keyOf: (row: Row) => string;
   #rows: readonly Row[] = [];
   /** The value of `since` for the next request. */

@@ -1,10 +1,14 @@
-import type { HostClash } from '@muster/agent';
+import type { HostConflictCheck } from '@muster/agent';
 import { factsOf, parseUnitFile } from '@muster/core';
-import { ownDirectories } from '@muster/core/confinement';
-import type { UnitHost } from '@muster/core/files';
+import { unitOwnedDirectories } from '@muster/core/confinement';
+import type { TreeMountHost } from '@muster/core/files';
 import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
-import { directoryClash, localUnitHost, unitClash } from '@muster/systemd';
+import {
+  findHostDirectoryConflict,
+  localUnitHost,
+  findUnitWithProjectPrefix,
+} from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
 import { treeRootHostsPath } from './names/write-names.ts';
 
@@ -12,7 +16,7 @@ import { treeRootHostsPath } from './names/write-names.ts';
 export function openUnitHost({
   running,
   env,
-}: Pick<ComponentContext, 'running' | 'env'>): UnitHost {
+}: Pick<ComponentContext, 'running' | 'env'>): TreeMountHost {
   const { config } = running;
   return localUnitHost({
     manager: config.agent.manager,
@@ -27,7 +31,7 @@ export function openUnitHost({
  * Creates the check that precedes each start or run of a confined unit. It reports if this machine
  * cannot confine the unit, or has a credential, unit or directory that clashes with it.
  */
-export function createHostClashCheck({ config, env }: ComponentContext): HostClash {
+export function createHostClashCheck({ config, env }: ComponentContext): HostConflictCheck {
   return async (project, unit, text) => {
     if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
       return "the systemd of this machine is a user's, or too old for confined units";
@@ -35,6 +39,9 @@ export function createHostClashCheck({ config, env }: ComponentContext): HostCla
       if (await openCredentialFiles(config, env)?.isOfHost(name))
         return `this machine has a credential ${name} of its own: choose another name`;
     }
-    return unitClash(project) ?? directoryClash(project, ownDirectories(unit, parseUnitFile(text)));
+    return (
+      findUnitWithProjectPrefix(project) ??
+      findHostDirectoryConflict(project, unitOwnedDirectories(unit, parseUnitFile(text)))
+    );
   };
 }

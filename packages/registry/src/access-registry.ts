@@ -1,5 +1,12 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
-import type { AccessRegistry, Authorities, Holder, HolderView, Parsed, Token } from '@muster/core';
+import type {
+  AccessRegistry,
+  Authorities,
+  Identity,
+  IdentityView,
+  Parsed,
+  JoinToken,
+} from '@muster/core';
 import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
 import { newNonce } from './store/nonce.ts';
 import { get, oneKey, put, remove } from './store/store.ts';
@@ -22,7 +29,7 @@ export class StoreAccessRegistry implements AccessRegistry {
     return this.#one(this.#options.keys.authorities, parseAuthorities);
   }
 
-  async found(authorities: Authorities, firstServer: Holder): Promise<Authorities> {
+  async found(authorities: Authorities, firstServer: Identity): Promise<Authorities> {
     const { store, keys, identity } = this.#options;
     await identity.verify();
     const { gets } = await store.txn({
@@ -37,15 +44,15 @@ export class StoreAccessRegistry implements AccessRegistry {
     return stored === undefined ? authorities : parseOrThrow(stored, parseAuthorities);
   }
 
-  token(hash: string): Promise<Token | null> {
+  token(hash: string): Promise<JoinToken | null> {
     return this.#one(this.#options.keys.token(hash), parseToken);
   }
 
-  tokens(): Promise<readonly Token[]> {
+  tokens(): Promise<readonly JoinToken[]> {
     return this.#all(this.#options.keys.tokens, parseToken);
   }
 
-  async putToken(token: Token): Promise<void> {
+  async putToken(token: JoinToken): Promise<void> {
     const { store, keys } = this.#options;
     await store.txn({ success: [put(keys.token(token.hash), JSON.stringify(token))] });
   }
@@ -55,15 +62,15 @@ export class StoreAccessRegistry implements AccessRegistry {
     await store.txn({ success: [remove(keys.token(hash))] });
   }
 
-  holder(name: string): Promise<Holder | null> {
+  holder(name: string): Promise<Identity | null> {
     return this.#one(this.#options.keys.holder(name), parseHolder);
   }
 
-  holders(): Promise<readonly Holder[]> {
+  holders(): Promise<readonly Identity[]> {
     return this.#all(this.#options.keys.range('holder'), parseHolder);
   }
 
-  async writeHolder(holder: Holder): Promise<boolean> {
+  async writeHolder(holder: Identity): Promise<boolean> {
     const { store, keys } = this.#options;
     const key = keys.holder(holder.name);
     const value = encodeHolder(holder, newNonce());
@@ -76,7 +83,7 @@ export class StoreAccessRegistry implements AccessRegistry {
     return succeeded || gets[0]?.keys[0]?.value === value;
   }
 
-  async follow(): Promise<HolderView> {
+  async follow(): Promise<IdentityView> {
     if (this.#isClosed) throw new StoreUnavailableError('etcd: the connection is closed');
     this.#view ??= new StoreHolderView(this.#options);
     await this.#view.untilRead();

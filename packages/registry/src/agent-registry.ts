@@ -1,4 +1,4 @@
-import { isHeld, Listeners, StoreUnavailableError } from '@muster/core';
+import { hasLease, Listeners, StoreUnavailableError } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
@@ -10,7 +10,7 @@ import type {
   StateReport,
   Unsubscribe,
 } from '@muster/core';
-import { isHeld as isOnHold } from '@muster/core/recovery';
+import { isRestorePending as isOnHold } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { parseAssignment, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
@@ -200,7 +200,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;
     this.#term = term;
-    if (before !== null && !isHeld(before, term.sentAt))
+    if (before !== null && !hasLease(before, term.sentAt))
       this.#requiredRead = this.#informer.resync();
   }
 

@@ -1,4 +1,4 @@
-import { MemoryKnownStore, openFakeRegistry } from './fake-registry.ts';
+import { MemoryIdentityStore, openFakeRegistry } from './fake-registry.ts';
 import { MemoryStore } from './memory/memory-store.ts';
 import { describeChangedContract } from './contract/changed.contract.ts';
 import { describeCopiesContract } from './contract/copies.contract.ts';
@@ -26,10 +26,11 @@ function makeFixture(): Promise<StoreFixture> {
   const store = new MemoryStore();
   const direct = store.connect('the test');
   const open: Registry[] = [];
-  const knownStores = new Map<string, MemoryKnownStore>();
+  const knownStores = new Map<string, MemoryIdentityStore>();
   return Promise.resolve({
     open: (machineId, options = {}) => {
-      const knownStore = options.knownStore ?? knownStores.get(machineId) ?? new MemoryKnownStore();
+      const knownStore =
+        options.knownStore ?? knownStores.get(machineId) ?? new MemoryIdentityStore();
       const registry = openFakeRegistry(store, { ...options, machineId, knownStore });
       open.push(registry);
       return registry;

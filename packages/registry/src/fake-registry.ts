@@ -34,12 +34,12 @@ export function openFakeRegistry(store: MemoryStore, options: FakeRegistryOption
     machineId: options.machineId,
     clock: options.clock ?? realClock(),
     log: options.log ?? silentLog(),
-    knownStore: options.knownStore ?? new MemoryKnownStore(),
+    knownStore: options.knownStore ?? new MemoryIdentityStore(),
     ...(options.observer === undefined ? {} : { observer: options.observer }),
   });
 }
 
-export class MemoryKnownStore implements StoreIdentityStore {
+export class MemoryIdentityStore implements StoreIdentityStore {
   known: StoreIdentityRecord | null = null;
 
   load(): Promise<StoreIdentityRecord | null> {

@@ -1,7 +1,7 @@
 // needs: etcd
 import { StoreFullError } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
@@ -24,7 +24,7 @@ beforeEach(async () => {
     machineId: 'a',
     clock: realClock(),
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
     observer: {
       call: () => ignore,
       contact: ignore,

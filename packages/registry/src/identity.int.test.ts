@@ -2,7 +2,7 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
@@ -44,7 +44,7 @@ function registry(endpoint = etcd.endpoint, clock: Clock = realClock()): Registr
     machineId: 'm',
     clock,
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   open.push(opened);
   return opened;

@@ -3,7 +3,7 @@ export type { EtcdOptions } from './etcd/etcd-store.ts';
 export {
   MemoryAssignmentStore,
   MemoryKeptFiles,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   openFakeRegistry,
 } from './fake-registry.ts';
@@ -11,21 +11,21 @@ export { openEtcdAdmin } from './members/etcd-admin.ts';
 export type { EtcdAdmin } from './members/etcd-admin.ts';
 export type { MemberStatus } from './members/etcd-maintenance.ts';
 export { readHealth } from './members/roster.ts';
-export type { AskedMember } from './members/member-survey.ts';
-export { hostOf } from './etcd/member-probe.ts';
-export type { EtcdSnapshot, MemberData } from './members/member-data.ts';
-export { isPermissionDenied, keyOf, NoAnswerError } from './store/store.ts';
+export type { SurveyedMember } from './members/member-survey.ts';
+export { hostOfEndpoint } from './etcd/member-probe.ts';
+export type { EtcdSnapshot, MemberDataReader } from './members/member-data.ts';
+export { isPermissionDenied, eventKey, NoAnswerError } from './store/store.ts';
 export type { RaftMember } from './members/raft-members.ts';
-export type { Departure, Roster, Server } from './members/roster.ts';
+export type { DepartureStep, Roster, Server } from './members/roster.ts';
 export { MemoryStore } from './memory/memory-store.ts';
 export type { RegistryObserver } from './store/observed-store.ts';
 export type { MachineFacts, SystemReporter } from './presence/presence-record.ts';
 export type { RegisterOptions } from './presence/presence-options.ts';
 export { openRegistry, openRegistryOn } from './registry.ts';
 export type { Registry } from './registry.ts';
-export { actedOnOf } from './view/store-identity.ts';
+export { lastActedOnRevision } from './view/store-identity.ts';
 export { FailoverStore } from './store/failover-store.ts';
-export type { Member } from './store/member-choice.ts';
+export type { MemberConnection } from './store/member-choice.ts';
 export type {
   KeyEvent,
   MemberLocation,
@@ -36,8 +36,8 @@ export type {
   WatchListener,
   WatchRange,
 } from './store/store.ts';
-export { commitWholeLog } from './members/commit-log.ts';
+export { commitWholeRaftLog } from './members/commit-log.ts';
 export { RestoredData } from './members/restored-data.ts';
-export type { SavedCluster } from './members/restored-data.ts';
-export { glanceAtStore } from './view/peek-at-store.ts';
-export type { StoreGlance } from './view/peek-at-store.ts';
+export type { BackedUpCluster } from './members/restored-data.ts';
+export { peekAtStore } from './view/peek-at-store.ts';
+export type { StorePeek } from './view/peek-at-store.ts';

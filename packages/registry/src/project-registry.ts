@@ -1,5 +1,5 @@
 import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
-import { limitsIn } from '@muster/core/confinement';
+import { projectLimitsIn } from '@muster/core/confinement';
 import type { HostClaim } from '@muster/core/routes';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
 import { parseLimits } from './records/project-codec.ts';
@@ -46,7 +46,7 @@ export function projectRegistry(
         await writes.ofUnits([revisionSwitchWrite(keys, change)], claim, change.passesHold),
       ),
     limits: async () => {
-      if (view.isLoaded()) return limitsIn((await view.open()).snapshot());
+      if (view.isLoaded()) return projectLimitsIn((await view.open()).snapshot());
       const entries = (await read([keys.range('limits')])).map((stored) => {
         const project = stored.key.slice(keys.limits('').length);
         return [project, recordOrNull(parseLimits(project, stored))] as const;

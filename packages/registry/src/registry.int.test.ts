@@ -1,7 +1,7 @@
 // needs: etcd
 // suite: quick
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, silentLog } from './fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';
 import { describeChangedContract } from './contract/changed.contract.ts';
 import { describeCopiesContract } from './contract/copies.contract.ts';
@@ -48,7 +48,7 @@ function makeFixture(): Promise<StoreFixture> {
     isDown = isOn;
   };
   return Promise.resolve({
-    open: (machineId, { knownStore = new MemoryKnownStore(), log = silentLog() } = {}) => {
+    open: (machineId, { knownStore = new MemoryIdentityStore(), log = silentLog() } = {}) => {
       const endpoints = [etcd.endpoint];
       const clock = realClock();
       const registry = openRegistry({ endpoints, prefix, machineId, clock, log, knownStore });

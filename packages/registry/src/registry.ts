@@ -3,10 +3,10 @@ import type {
   AccessRegistry,
   Address,
   AgentRegistry,
-  Campaign,
+  LeaderCampaign,
   Clock,
   Credential,
-  EtcdMembers,
+  EtcdMemberProber,
   Leader,
   Log,
   MachineLeases,
@@ -19,7 +19,7 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
-import type { CopyRegistry } from '@muster/core/files';
+import type { TreeCopyRegistry } from '@muster/core/files';
 import type { ProxyRegistry } from '@muster/core/routes';
 import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
@@ -27,7 +27,7 @@ import { StoreCopyRegistry } from './discovery/copy-registry.ts';
 import { DiscoveryView } from './discovery/discovery-view.ts';
 import { StoreProxyRegistry } from './discovery/proxy-registry.ts';
 import { readLeader, StoreCampaign } from './leader/campaign.ts';
-import type { Candidate } from './leader/campaign.ts';
+import type { LeaderCandidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import type { EtcdOptions } from './etcd/etcd-store.ts';
 import { SharedClusterView } from './view/cluster-view.ts';
@@ -53,12 +53,12 @@ export interface Registry {
   readonly addresses: WatchedRecords<Address>;
   /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
-  readonly copies: CopyRegistry;
+  readonly copies: TreeCopyRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
   readonly presence: Presence;
-  readonly members: EtcdMembers &
+  readonly members: EtcdMemberProber &
     Pick<StoreMembers, 'locate'> & {
       /** See `StoreMembers.hostInUse`. Returns null if the store has no members. */
       readonly hostInUse: () => string | null;
@@ -68,7 +68,7 @@ export interface Registry {
    * its changes, and it throws when `agent.snapshot` does.
    */
   maintenance(): Maintenance | null;
-  campaign(candidate: Candidate): Campaign;
+  campaign(candidate: LeaderCandidate): LeaderCampaign;
   /** Reads the leader directly from etcd. Null if there is none, or its record does not parse. */
   leader(): Promise<Leader | null>;
   /** The highest revision that was seen. Null if the store is not trusted, or was not read yet. */
@@ -143,7 +143,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const common = { store, identity, keys, contact, clock, log };
   const reads = observer === undefined ? {} : { onRead: observer.fullRead };
   const renewals = observer === undefined ? {} : { onRenewal: observer.leaseRenewal };
-  const probe: EtcdMembers['probe'] = async () => (await bare.members?.probe(keys.cluster)) ?? [];
+  const probe: EtcdMemberProber['probe'] = async () =>
+    (await bare.members?.probe(keys.cluster)) ?? [];
   const presence = new Presence({ ...common, machineId, probeMembers: probe, ...renewals });
   const agent = new StoreAgentRegistry({ ...common, machineId, presence, ...reads });
   const view = new SharedClusterView({ ...common, ...reads });

@@ -2,7 +2,7 @@
 import type { StoreIdentityRecord } from '@muster/core';
 import { StoreUntrustedError } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemoryKnownStore, silentLog } from './fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
@@ -21,7 +21,7 @@ afterEach(async () => {
   await etcd.stop();
 });
 
-function openAt(machineId: string, knownStore: MemoryKnownStore): Registry {
+function openAt(machineId: string, knownStore: MemoryIdentityStore): Registry {
   const common = { prefix: '/muster', clock: realClock(), log: silentLog() };
   const registry = openRegistry({ endpoints: [etcd.endpoint], machineId, knownStore, ...common });
   open.push(registry);
@@ -70,7 +70,7 @@ function withoutLog({ clusterId, revision }: StoreIdentityRecord): StoreIdentity
 }
 
 test('a restored store is not trusted, even if its revision is higher than before', async () => {
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const before = openAt('a', knownStore);
   await assignUnit(before, 'old.service');
   await etcd.backup();
@@ -98,7 +98,7 @@ test('a restored store is not trusted, even if its revision is higher than befor
 }, 60_000);
 
 test('if the store is restored while musterd runs, the agent keeps its assignments and writes nothing', async () => {
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const registry = openAt('a', knownStore);
   await assignUnit(registry, 'old.service');
   await etcd.backup();
@@ -121,7 +121,7 @@ test('if the store is restored while musterd runs, the agent keeps its assignmen
 }, 60_000);
 
 test('an upgrade, a restart of etcd and a compaction do not count as a restore', async () => {
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const before = openAt('a', knownStore);
   await assignUnit(before, 'a.service');
   await before.close();

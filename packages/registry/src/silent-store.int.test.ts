@@ -1,5 +1,5 @@
 // needs: etcd
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistry } from './registry.ts';
 import { startEtcdCluster } from './testing/etcd-cluster.ts';
@@ -13,7 +13,7 @@ test('without a majority of etcd the view shows the last content, and since when
     machineId: 'a',
     clock: realClock(),
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   try {
     const { units, presence } = registry;

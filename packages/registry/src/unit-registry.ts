@@ -1,11 +1,11 @@
 import type {
   AuditEntry,
-  Change,
+  RollingChange,
   ChangeWrite,
   ClusterView,
   History,
-  HomeWrite,
-  LossWrite,
+  StickyHomeWrite,
+  MachineLossWrite,
   Machine,
   MachineSettings,
   Maintenance,
@@ -23,7 +23,7 @@ import type {
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import type { KeptCopy, ReleaseWrite, Restore } from '@muster/core/recovery';
+import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import type { HostClaim } from '@muster/core/routes';
 import { writeWithHostClaim } from './records/claim-writes.ts';
 import { encodeChange, parseChange } from './records/change-codec.ts';
@@ -123,7 +123,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return stored === undefined ? null : readRouteAuthority(stored).cert;
   }
 
-  async changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>> {
+  async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>> {
     await this.#options.identity.ensure();
     const { keys } = this.#options;
     const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
@@ -204,7 +204,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one({ ...write, ops: [...ops, lastCordon] }, maintenance?.task != null);
   }
 
-  async writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]> {
+  async writeLosses(losses: readonly MachineLossWrite[]): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
     const outcomes = await this.#write(losses.map((write) => machineLossWrite(keys, write)));
     return outcomes.map(toResult);
@@ -219,7 +219,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(recordWrite(key, expect, group, encodeUpdateGroup));
   }
 
-  async writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult> {
+  async writeHomes(homes: readonly StickyHomeWrite[]): Promise<UnitWriteResult> {
     const result = await this.#one(homesWrite(this.#options.keys, homes.slice(0, homesPerTxn)));
     const rest = homes.slice(homesPerTxn);
     return result.type === 'written' && rest.length > 0 ? this.writeHomes(rest) : result;
@@ -274,7 +274,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(recordWrite(key, restore.modRevision, restore, encodeRestore));
   }
 
-  async releaseKept(releases: readonly ReleaseWrite[]): Promise<void> {
+  async releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void> {
     const outcomes = await this.#write(releases.map((r) => releaseWrite(this.#options.keys, r)));
     if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
   }

@@ -1,15 +1,15 @@
 import { HttpError } from '@muster/api';
 import type { BackupSource } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
-import type { TreeStore, TreeSupply } from '@muster/core/files';
+import type { TreeStore, TreeProvider } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { createBackupStreamer } from './backups/backup-maker.ts';
 import type { BackupDependencies } from './backups/backup-maker.ts';
 import { HourlyBackups } from './backups/hourly-backups.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
-import type { Admission } from './notices/admission.ts';
+import type { MachineAdmission } from './notices/admission.ts';
 
 /** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
@@ -24,7 +24,9 @@ interface StoreOptions {
 }
 
 export interface BackupApiDependencies extends StoreOptions {
-  readonly files: { readonly trees: Pick<TreeSupply, 'provide'> & { readonly served: TreeStore } };
+  readonly files: {
+    readonly trees: Pick<TreeProvider, 'provide'> & { readonly served: TreeStore };
+  };
 }
 
 /** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
@@ -49,7 +51,7 @@ export function createBackupLoop(
     health,
     admission,
     ...store
-  }: StoreOptions & { health: LocalServerHealth; admission: Admission },
+  }: StoreOptions & { health: LocalServerHealth; admission: MachineAdmission },
 ): ReconcileLoop | null {
   const parts = backupParts(context, store);
   if (parts === null) return null;
@@ -76,7 +78,7 @@ function backupParts(
   if (membership.address === null) return null;
   return {
     admin,
-    ownEndpoint: urlOf(membership.address, 'etcd'),
+    ownEndpoint: serviceUrl(membership.address, 'etcd'),
     knownRevision: () => registry.revision(),
     prefix: membership.prefix,
     state,

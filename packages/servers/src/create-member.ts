@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ApiServerOptions, ClusterAccess } from '@muster/api';
 import { ReconcileLoop, untilAborted } from '@muster/core';
-import { memberAddress, urlOf, writeMembership } from '@muster/host';
+import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
 import { backupApiOptions, createBackupLoop } from './create-backups.ts';
 import type { BackupApiDependencies } from './create-backups.ts';
@@ -22,7 +22,7 @@ const deniedReason =
   'the cluster has revoked or forgotten this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
 
 /** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
-export interface MemberComponent {
+export interface MembershipComponent {
   readonly apiOptions: Pick<ApiServerOptions, 'access' | 'backups' | 'localStore'>;
   readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;
   /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
@@ -52,7 +52,10 @@ interface MemberOptions extends Pick<BackupApiDependencies, 'files'> {
  * Keeps this machine's list of servers, certificates and address up to date, and runs health
  * checks, backups and restore notices. Returns null if the machine was configured by hand.
  */
-export function createMember(context: Context, options: MemberOptions): MemberComponent | null {
+export function createMembershipComponent(
+  context: Context,
+  options: MemberOptions,
+): MembershipComponent | null {
   const { running, registry, admin, admission, knownStore, restart, clock } = context;
   const { state, runtime, membership } = context.config;
   const { health, files } = options;
@@ -143,7 +146,7 @@ function createMembershipLoops(
   };
   let hasUnusedCertificates = false;
   const renew = async (): Promise<void> => {
-    const servers = membership.servers.map((address) => urlOf(address, 'api'));
+    const servers = membership.servers.map((address) => serviceUrl(address, 'api'));
     const request = { state, membership, servers, access: registry.access, now: clock.now() };
     hasUnusedCertificates ||= await renewCertificatesIfDue(request);
     if (!hasUnusedCertificates) return;
@@ -153,7 +156,7 @@ function createMembershipLoops(
     log.info({}, 'the certificates of this machine were renewed');
   };
   const followAddress = async (): Promise<void> => {
-    const address = await memberAddress(membership);
+    const address = await currentListenAddress(membership);
     const listener = running.config.api.listen.find((each) => each.type === 'tcp');
     if (address !== null && address !== listener?.host) requestReload();
   };

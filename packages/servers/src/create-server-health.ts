@@ -1,20 +1,20 @@
 import { ReconcileLoop } from '@muster/core';
-import { isOwnAddress, readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
+import { isOwnAddress, readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
-import { hostOf } from '@muster/registry';
+import { hostOfEndpoint } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
 import { measureHealth } from './health/measure-health.ts';
 import { LocalServerHealth } from './health/local-server-health.ts';
 import { fetchEtcdVersion } from './health/peer-version.ts';
 import { HealthReporter } from './health/report-health.ts';
-import { ServerWatch } from './health/server-status-cache.ts';
+import { ServerStatusCache } from './health/server-status-cache.ts';
 import { surveyExternalEtcd, surveyManagedServers } from './health/survey-servers.ts';
 import type { DirectServerRequests } from './health/survey-servers.ts';
 import { EtcdMaintainer } from './maintenance/maintainer.ts';
 import { installedEtcdVersion } from './members/etcd-version.ts';
 import { etcdService, LocalEtcd } from './members/local-etcd.ts';
-import type { Admission } from './notices/admission.ts';
+import type { MachineAdmission } from './notices/admission.ts';
 import { fetchStoreReports } from './notices/ask-machines.ts';
 
 const checkEveryMs = 10_000;
@@ -23,7 +23,7 @@ const directCallTimeoutMs = 2000;
 /** Tracks the health of this machine and of all servers. */
 export interface ServerHealthComponent {
   readonly own: LocalServerHealth;
-  readonly watch: ServerWatch;
+  readonly watch: ServerStatusCache;
   /** The health checks and etcd's maintenance. Empty unless this machine runs muster's etcd. */
   readonly loops: readonly Pick<ReconcileLoop, 'run'>[];
   /** Restarts and defragments the local etcd. It runs as one of `loops`. */
@@ -33,7 +33,7 @@ export interface ServerHealthComponent {
 interface Context extends ComponentContext {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: Admission;
+  readonly admission: MachineAdmission;
   readonly metrics: Pick<Metrics, 'setSources'>;
 }
 
@@ -45,12 +45,12 @@ export function createServerHealth(context: Context): ServerHealthComponent {
   const address = isManaged && membership.role === 'server' ? membership.address : null;
   const sources = {
     admin,
-    knownVoters: () => admin.store.endpoints.map(hostOf),
+    knownVoters: () => admin.store.endpoints.map(hostOfEndpoint),
     own: () => own.current(),
     direct: address === null ? null : directCalls(state),
   };
   const survey = () => (isManaged ? surveyManagedServers(sources) : surveyExternalEtcd(admin));
-  const watch = new ServerWatch({ survey, isManaged, clock });
+  const watch = new ServerStatusCache({ survey, isManaged, clock });
   if (membership === undefined || address === null) return { own, watch, loops: [] };
 
   metrics.setSources({ servers: () => ({ own: own.current(), survey: watch.last }) });
@@ -91,7 +91,7 @@ function directCalls(state: string): DirectServerRequests {
     },
     fetchEtcdVersion: (address) =>
       readApiTls(tlsPaths(state, 'etcd')).then(
-        (tls) => fetchEtcdVersion(urlOf(address, 'peers'), tls, directCallTimeoutMs),
+        (tls) => fetchEtcdVersion(serviceUrl(address, 'peers'), tls, directCallTimeoutMs),
         () => null,
       ),
   };
@@ -105,7 +105,7 @@ function createMaintainer(
   return new EtcdMaintainer({
     machine,
     state,
-    endpoint: urlOf(address, 'etcd'),
+    endpoint: serviceUrl(address, 'etcd'),
     admin,
     view: () => registry.units.cluster(),
     clock,

@@ -1,12 +1,12 @@
 export { deleteOrArchiveBackups } from './backups/backup-files.ts';
-export { createMember } from './create-member.ts';
-export type { MemberComponent } from './create-member.ts';
+export { createMembershipComponent } from './create-member.ts';
+export type { MembershipComponent } from './create-member.ts';
 export { createServerHealth } from './create-server-health.ts';
 export type { ServerHealthComponent } from './create-server-health.ts';
 export { startDevEtcd } from './dev-etcd/dev-etcd.ts';
 export type { DevEtcd } from './dev-etcd/dev-etcd.ts';
 export { etcdProgram } from './dev-etcd/etcd-child.ts';
-export type { ServerWatch } from './health/server-status-cache.ts';
+export type { ServerStatusCache } from './health/server-status-cache.ts';
 export { readEtcdOptions } from './members/etcd-options.ts';
 export {
   installedEtcdVersion,
@@ -17,11 +17,15 @@ export {
 export { etcdService, LocalEtcd, renameToOld } from './members/local-etcd.ts';
 export type { EtcdMemberConfig } from './members/local-etcd.ts';
 export { foreignUnitsError, staleServerDataMessage } from './members/machine-hooks.ts';
-export { expiryProblem, ownKey, saveCertificates } from './members/own-certificates.ts';
+export {
+  checkCertificateExpiry,
+  ensureMachineKey,
+  saveCertificates,
+} from './members/own-certificates.ts';
 export { etcdEndpointAddresses, findEtcdMember, maxVoters } from './members/plan-members.ts';
 export { addServerToList } from './members/add-server.ts';
 export { acceptRestoredStore } from './notices/accept-restored-store.ts';
-export { Admission } from './notices/admission.ts';
+export { MachineAdmission } from './notices/admission.ts';
 export {
   fetchStoreReport,
   fetchStoreReports,

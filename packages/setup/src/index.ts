@@ -6,7 +6,7 @@ import { init } from './setup/init.ts';
 import { leave } from './setup/leave.ts';
 import { serveSetupRequest } from './setup/serve-setup.ts';
 
-export { spareAddress, watchAddress } from './address/watch-address.ts';
+export { fallbackAddress, watchForAddressLoss } from './address/watch-address.ts';
 
 /** Runs `musterd setup`: carries out the request of the parent musterctl, and exits. */
 export function runSetupProcess(): Promise<never> {

@@ -1,4 +1,4 @@
-import { countRestart } from '@muster/core';
+import { bumpRestartCounter } from '@muster/core';
 import { writeUnits } from '@muster/api';
 import type { Clock, Unit, UnitRegistry } from '@muster/core';
 import type { Directory } from './changes/directory.ts';
@@ -115,7 +115,7 @@ async function write(
     const isPlain = !spec.isOnce && found.unit.project === undefined;
     if (!isPlain) return request(units, { name: unit, restart: true });
     const { hash, desiredState } = found.unit;
-    const set = { hash, desiredState, origin, file: found.file, ...countRestart(found.unit) };
+    const set = { hash, desiredState, origin, file: found.file, ...bumpRestartCounter(found.unit) };
     const [result] = await units.write([{ name: unit, expect, set }]);
     return result?.type ?? 'nothing';
   }

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { keyOf, MemoryStore } from '@muster/registry';
+import { eventKey, MemoryStore } from '@muster/registry';
 import { ChangeCheckers } from './changes/change-checkers.ts';
 import { Directory } from './changes/directory.ts';
 import { followFailure } from './changes/follow-ups.ts';
@@ -132,7 +132,7 @@ class Simulation {
     const store = new MemoryStore({
       clock,
       onCommit: (events, revision, by) => {
-        const keys = events.map(keyOf);
+        const keys = events.map(eventKey);
         this.#writes.committed(keys);
         const changes = world.commit(events, by);
         for (const { machine, unit, after } of changes) {

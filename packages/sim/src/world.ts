@@ -1,4 +1,4 @@
-import { keyOf } from '@muster/registry';
+import { eventKey } from '@muster/registry';
 import type { KeyEvent } from '@muster/registry';
 import { ChangeRecords } from './changes/change-records.ts';
 import { MoveRecords } from './move-records.ts';
@@ -218,7 +218,7 @@ export class World {
   /** Applies one transaction. @returns its changes to assignments */
   commit(events: readonly KeyEvent[], by: string | null): AssignmentChange[] {
     const changes = this.#apply(events, by);
-    const paths = events.map((event) => keyOf(event).slice(this.#options.prefix.length));
+    const paths = events.map((event) => eventKey(event).slice(this.#options.prefix.length));
     for (const listener of Array.from(this.#listeners)) listener(paths);
     return changes;
   }
@@ -226,7 +226,7 @@ export class World {
   #apply(events: readonly KeyEvent[], by: string | null): AssignmentChange[] {
     const changes: AssignmentChange[] = [];
     for (const event of events) {
-      const key = keyOf(event);
+      const key = eventKey(event);
       if (!key.startsWith(this.#options.prefix)) continue;
       const [kind = '', ...rest] = key.slice(this.#options.prefix.length).split('/');
       const name = rest.join('/');

@@ -1,5 +1,5 @@
-import { countVotes, isMemberDown, spareVotes } from '@muster/core/recovery';
-import type { ServerHealth, ServerSurvey, Votes } from '@muster/core/recovery';
+import { quorumStatusOf, isMemberDown, tolerableVoterFailures } from '@muster/core/recovery';
+import type { ServerHealth, ServerSurvey, QuorumStatus } from '@muster/core/recovery';
 import type { MetricFactory } from './metric-factory.ts';
 
 /** This server's health, and its view of all servers. Both are null without a managed etcd. */
@@ -12,10 +12,13 @@ type Gauges<T> = Readonly<Record<string, readonly [string, (of: T) => number | n
 
 const seconds = (ms: number | null | undefined): number | null => (ms == null ? null : ms / 1000);
 
-const ofVotes: Gauges<Votes> = {
+const ofVotes: Gauges<QuorumStatus> = {
   voters: ['Members of etcd that vote.', ({ voters }) => voters],
   voters_answering: ['Voters that answer this server.', ({ answering }) => answering],
-  voters_spare: ['How many more voters may fail; negative without a majority.', spareVotes],
+  voters_spare: [
+    'How many more voters may fail; negative without a majority.',
+    tolerableVoterFailures,
+  ],
 };
 
 const ofOwn: Gauges<ServerHealth> = {
@@ -61,7 +64,7 @@ export function addServerMetrics(
   add(ofOwn, () => read()?.own);
   add(ofVotes, () => {
     const survey = read()?.survey;
-    return survey && countVotes(survey);
+    return survey && quorumStatusOf(survey);
   });
   factory.computedGauges(
     'address',

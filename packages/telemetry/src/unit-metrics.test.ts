@@ -1,4 +1,4 @@
-import type { UseSample } from '@muster/core';
+import type { UsageSample } from '@muster/core';
 import { countersOf } from '../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../core/src/testing/virtual-clock.ts';
 import { createMetrics } from './metrics.ts';
@@ -10,7 +10,7 @@ function open() {
   const world = {
     reads: 0,
     project: async () => 'shop',
-    sample: async (): Promise<UseSample> => ({ at: 0, units }),
+    sample: async (): Promise<UsageSample> => ({ at: 0, units }),
   };
   const read = async (names: readonly string[]) => {
     world.reads += 1;

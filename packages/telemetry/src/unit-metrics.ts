@@ -1,9 +1,9 @@
-import type { UseSample } from '@muster/core';
+import type { UsageSample } from '@muster/core';
 import type { MetricFactory } from './metric-factory.ts';
 import type { ProjectLookup } from './unit-projects.ts';
 
 export interface UsageSource {
-  readonly meter: { sample(): Promise<UseSample> };
+  readonly meter: { sample(): Promise<UsageSample> };
   readonly projectsOf: ProjectLookup;
 }
 

@@ -1,17 +1,17 @@
 import { isMachineRole } from '@muster/core';
-import type { AccessRegistry, Authorities, Authority, Holder, Origin } from '@muster/core';
-import type { Applicant, Credentials } from '@muster/protocol';
+import type { AccessRegistry, Authorities, Authority, Identity, Origin } from '@muster/core';
+import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
 import {
-  anyMachineName,
+  anyMachineDnsName,
   certificateDomain,
   etcdUserOf,
-  machineName,
+  machineDnsName,
   serverName,
   serverUrl,
 } from './names.ts';
-import { beginningOf, certificateLifeMs } from './validity.ts';
-import { createAuthority, sign, signWithStartTime } from './x509.ts';
+import { certificateStartOf, certificateLifeMs } from './validity.ts';
+import { createAuthority, signCertificate, signWithStartTime } from './x509.ts';
 
 /** CAs are valid from 2000: they cannot be renewed, so a clock that is ahead must not matter. */
 const authorityBeginning = Date.UTC(2000, 0);
@@ -36,17 +36,17 @@ export async function createAuthorities(cluster: string, now: number): Promise<A
  * Signs the certificates that the record of a user or machine describes. Nothing is stored.
  * @param validAt - the certificates become valid no later than this, whatever the record says
  */
-export async function issue(
+export async function issueCertificates(
   { cluster, api, etcd }: Authorities,
-  holder: Holder,
+  holder: Identity,
   { publicKey, validAt = Infinity }: { readonly publicKey: Buffer; readonly validAt?: number },
-): Promise<Omit<Credentials, 'servers'>> {
+): Promise<Omit<IssuedCertificates, 'servers'>> {
   const { name, role, generation, address, expiresAt } = holder;
   const from = Math.min(expiresAt - certificateLifeMs - backdateMs, validAt);
   const common = { role, generation, publicKey, from, until: expiresAt };
   const addresses = address === null ? [] : [address];
   const dnsNames = dnsNamesOf(holder);
-  const cert = await sign(api, { ...common, commonName: name, dnsNames, addresses });
+  const cert = await signCertificate(api, { ...common, commonName: name, dnsNames, addresses });
   const forApi = { cluster, name, role, expiresAt, ca: api.cert, cert };
   if (!isMachineRole(role)) return forApi;
   const user = etcdUserOf(holder);
@@ -55,18 +55,22 @@ export async function issue(
     role === 'server'
       ? { dnsNames, addresses: [...new Set([...addresses, '127.0.0.1'])] }
       : { dnsNames: [], addresses: [] };
-  const forEtcd = await sign(etcd, { ...common, commonName: user, ...names });
+  const forEtcd = await signCertificate(etcd, { ...common, commonName: user, ...names });
   return { ...forApi, etcd: { ca: etcd.cert, cert: forEtcd, user } };
 }
 
 /** Signs a certificate again so that it is already valid at `now`. All else stays, also its end. */
-export function backdate(authority: Authority, cert: string, now: number): Promise<string> {
-  return signWithStartTime(authority, cert, Math.min(beginningOf(cert), now - backdateMs));
+export function backdateCertificate(
+  authority: Authority,
+  cert: string,
+  now: number,
+): Promise<string> {
+  return signWithStartTime(authority, cert, Math.min(certificateStartOf(cert), now - backdateMs));
 }
 
-function dnsNamesOf({ name, role, hostname }: Holder): string[] {
+function dnsNamesOf({ name, role, hostname }: Identity): string[] {
   if (!isMachineRole(role)) return [];
-  const names = [machineName(name), anyMachineName];
+  const names = [machineDnsName(name), anyMachineDnsName];
   if (role === 'worker') return names;
   const host = (hostname ?? '').toLowerCase();
   const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(certificateDomain);
@@ -76,30 +80,33 @@ function dnsNamesOf({ name, role, hostname }: Holder): string[] {
 interface FirstServer {
   /** The server's private key as PEM. */
   readonly key: string;
-  readonly machine: Applicant;
+  readonly machine: JoiningMachine;
 }
 
 /** Issues the certificates of the first server, which needs them before etcd exists. */
 export async function issueFirstServer(
   authorities: Authorities,
   server: FirstServer & { readonly now: number },
-): Promise<Credentials> {
+): Promise<IssuedCertificates> {
   const { key, machine, now } = server;
-  const holder = firstHolder(server, { by: machine.hostname, at: now });
+  const holder = firstServerIdentity(server, { by: machine.hostname, at: now });
   const servers = machine.address === null ? [] : [serverUrl(machine.address)];
-  return { ...(await issue(authorities, holder, { publicKey: publicKeyOf(key) })), servers };
+  return {
+    ...(await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) })),
+    servers,
+  };
 }
 
 /**
  * Stores the CAs and the certificate record of the first server. This is idempotent.
  * @returns `taken` if etcd has other CAs; nothing is changed then
  */
-export async function foundCluster(
+export async function storeClusterAuthorities(
   registry: AccessRegistry,
   authorities: Authorities,
   server: FirstServer & { readonly origin: TimedOrigin },
 ): Promise<'founded' | 'taken'> {
-  const stored = await registry.found(authorities, firstHolder(server, server.origin));
+  const stored = await registry.found(authorities, firstServerIdentity(server, server.origin));
   return stored.api.cert === authorities.api.cert ? 'founded' : 'taken';
 }
 
@@ -107,7 +114,7 @@ export async function foundCluster(
 export type TimedOrigin = Origin & { readonly at: number };
 
 /** Returns the certificate record of the first server, which joins without a token. */
-export function firstHolder({ key, machine }: FirstServer, origin: TimedOrigin): Holder {
+export function firstServerIdentity({ key, machine }: FirstServer, origin: TimedOrigin): Identity {
   return {
     name: machine.id,
     role: 'server',
@@ -126,7 +133,7 @@ export function firstHolder({ key, machine }: FirstServer, origin: TimedOrigin):
  * Returns a certificate for etcd's user `root` from a new, temporary CA, for an etcd on loopback
  * that trusts only this CA. Both that etcd and its client use the certificate.
  */
-export async function issueThrowawayRoot(
+export async function issueTemporaryRootCertificate(
   now: number,
 ): Promise<Authority & { readonly ca: string }> {
   const time = { from: now - backdateMs, until: now + certificateLifeMs };
@@ -134,5 +141,9 @@ export async function issueThrowawayRoot(
   const key = createKey();
   const names = { commonName: 'root', dnsNames: [], addresses: ['127.0.0.1'] };
   const holder = { role: 'server', generation: 1, publicKey: publicKeyOf(key) };
-  return { ca: authority.cert, cert: await sign(authority, { ...time, ...names, ...holder }), key };
+  return {
+    ca: authority.cert,
+    cert: await signCertificate(authority, { ...time, ...names, ...holder }),
+    key,
+  };
 }

@@ -19,7 +19,7 @@ export function createRouteAuthority(now: number): Promise<Authority> {
 }
 
 /** Returns a web server's certificate as PEM. It is backdated a day, for clocks that are behind. */
-export async function issueForHost(
+export async function issueHostCertificate(
   authority: Authority,
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
@@ -49,7 +49,7 @@ export async function issueForHost(
 }
 
 /** Returns a PKCS #10 request for a host in DER. */
-export async function createHostRequest(key: string, host: string): Promise<Buffer> {
+export async function createHostSigningRequest(key: string, host: string): Promise<Buffer> {
   const x509 = loadX509();
   const name = commonNameOf(host);
   const isCritical = name.length === 0;

@@ -1,20 +1,24 @@
 export {
-  backdate,
+  backdateCertificate,
   createAuthorities,
-  firstHolder,
-  foundCluster,
-  issue,
+  firstServerIdentity,
+  storeClusterAuthorities,
+  issueCertificates,
   issueFirstServer,
-  issueThrowawayRoot,
+  issueTemporaryRootCertificate,
 } from './certificates.ts';
 export type { TimedOrigin } from './certificates.ts';
-export { createHostRequest, createRouteAuthority, issueForHost } from './host-certificates.ts';
+export {
+  createHostSigningRequest,
+  createRouteAuthority,
+  issueHostCertificate,
+} from './host-certificates.ts';
 export { createKey, fingerprintOf, nodeCrypto, publicKeyOf, sha256 } from './keys.ts';
 export {
-  anyMachineName,
+  anyMachineDnsName,
   apiPort,
   etcdUserOf,
-  machineName,
+  machineDnsName,
   serverName,
   serverUrl,
 } from './names.ts';
@@ -25,15 +29,15 @@ export {
   parseToken,
   readAuthorities,
   renderToken,
-  rightsOf,
-  rolePhrase,
+  roleAndProjectOf,
+  describeRole,
   tokenId,
 } from './tokens.ts';
 export {
-  beginningOf,
+  certificateStartOf,
   certificateLifeMs,
-  expiryOf,
-  isImprovement,
+  certificateExpiryOf,
+  isBetterCertificate,
   isRenewalDue,
 } from './validity.ts';
 export { createSigningRequest, readSigningRequest } from './x509.ts';

@@ -1,5 +1,5 @@
 import type * as Crypto from 'node:crypto';
-import { serialOf } from '@muster/core';
+import { makeCertificateSerial } from '@muster/core';
 
 /** Loads `node:crypto` on demand, because it would slow down the start of every command. */
 export function nodeCrypto(): typeof Crypto {
@@ -27,5 +27,5 @@ export function fingerprintOf(cert: string): string {
 }
 
 export function createSerialNumber(generation: number): string {
-  return serialOf(generation, nodeCrypto().randomBytes(12).toString('hex'));
+  return makeCertificateSerial(generation, nodeCrypto().randomBytes(12).toString('hex'));
 }

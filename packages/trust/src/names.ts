@@ -4,9 +4,9 @@ export const apiPort = 7450;
 /** These DNS names exist only in certificates. Nobody looks them up. */
 export const certificateDomain = 'muster.internal';
 export const serverName = 'server.muster.internal';
-export const anyMachineName = 'machine.muster.internal';
+export const anyMachineDnsName = 'machine.muster.internal';
 
-export function machineName(id: string): string {
+export function machineDnsName(id: string): string {
   return `${id}.${certificateDomain}`;
 }
 

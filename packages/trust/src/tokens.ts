@@ -1,5 +1,5 @@
 import { ConflictError, InvalidInputError, isMachineRole } from '@muster/core';
-import type { AccessRegistry, Authorities, Holder, Token } from '@muster/core';
+import type { AccessRegistry, Authorities, Identity, JoinToken } from '@muster/core';
 import type { NewTokenBody, TokenBody } from '@muster/protocol';
 import type { TimedOrigin } from './certificates.ts';
 import { fingerprintOf, nodeCrypto, sha256 } from './keys.ts';
@@ -25,19 +25,19 @@ export function idOfToken(text: string): string {
   return tokenId(sha256(parseToken(text).secret));
 }
 
-export function renderToken(token: Token): TokenBody {
+export function renderToken(token: JoinToken): TokenBody {
   const { hash, name, expiresAt, origin } = token;
-  return { id: tokenId(hash), ...rightsOf(token), name, expiresAt, createdBy: origin.by };
+  return { id: tokenId(hash), ...roleAndProjectOf(token), name, expiresAt, createdBy: origin.by };
 }
 
-type Rights = Pick<Token, 'role' | 'project'>;
+type Rights = Pick<JoinToken, 'role' | 'project'>;
 
-export function rightsOf({ role, project }: Rights): Rights {
+export function roleAndProjectOf({ role, project }: Rights): Rights {
   return project === undefined ? { role } : { role, project };
 }
 
 /** Describes a role for messages, for example as `admin` or `deployer of shop`. */
-export function rolePhrase({ role, project }: Rights): string {
+export function describeRole({ role, project }: Rights): string {
   return project === undefined ? role : `${role} of ${project}`;
 }
 
@@ -77,7 +77,7 @@ export async function createToken(
   const secret = nodeCrypto().randomBytes(16).toString('hex');
   const token = {
     hash: sha256(secret),
-    ...rightsOf(wanted),
+    ...roleAndProjectOf(wanted),
     name,
     expiresAt: origin.at + validMs,
     origin,
@@ -88,14 +88,14 @@ export async function createToken(
 
 /** Refuses a second role for a name, so that the list of certificates shows what it may do. */
 export function assertSameRole(
-  holder: Holder | null,
+  holder: Identity | null,
   { role, project }: Rights,
   now: number,
 ): void {
   if (holder === null || holder.revoked !== undefined || holder.expiresAt <= now) return;
   if (holder.role === role && holder.project === project) return;
   throw new ConflictError(
-    `${holder.name} has a certificate as ${rolePhrase(holder)}; take another name, or run "musterctl certificate revoke ${holder.name}" first`,
+    `${holder.name} has a certificate as ${describeRole(holder)}; take another name, or run "musterctl certificate revoke ${holder.name}" first`,
   );
 }
 

@@ -1,4 +1,4 @@
-import { generationOf, InvalidInputError } from '@muster/core';
+import { generationFromSerial, InvalidInputError } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey, createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
@@ -41,7 +41,10 @@ export async function createAuthority(
 }
 
 /** Signs a certificate with this CA, and returns it as PEM. */
-export async function sign(authority: Authority, content: CertificateContent): Promise<string> {
+export async function signCertificate(
+  authority: Authority,
+  content: CertificateContent,
+): Promise<string> {
   const x509 = loadX509();
   const keys = await importKeys(authority.key);
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
@@ -79,7 +82,7 @@ export async function signWithStartTime(
   const x509 = loadX509();
   const former = new x509.X509Certificate(pem);
   const cert = await x509.X509CertificateGenerator.create({
-    serialNumber: createSerialNumber(generationOf(former.serialNumber)),
+    serialNumber: createSerialNumber(generationFromSerial(former.serialNumber)),
     subject: former.subjectName,
     issuer: former.issuerName,
     notBefore: new Date(from),

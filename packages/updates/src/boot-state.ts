@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { rebootNeeds } from '@muster/core';
-import { isRecord, StateFile } from '@muster/host';
+import { rebootNeedValues } from '@muster/core';
+import { isJsonObject, StateFile } from '@muster/host';
 import type { RebootNeedReport } from './reboot-need.ts';
 
 /** The state of the operating system that survives a restart of musterd, but not a reboot. */
-export interface BootNotes {
+export interface BootState {
   readonly bootId: string;
   /** The OS version that was booted. It is saved because an update may change os-release. */
   readonly version: string | null;
@@ -14,9 +14,9 @@ export interface BootNotes {
   readonly goesDown: boolean;
 }
 
-export function openBootStateFile(runtimeDirectory: string): StateFile<BootNotes> {
+export function openBootStateFile(runtimeDirectory: string): StateFile<BootState> {
   return new StateFile(join(runtimeDirectory, 'system.json'), (value) => {
-    if (!isRecord(value)) return null;
+    if (!isJsonObject(value)) return null;
     const { bootId, version, need, neededSince, goesDown } = value;
     if (typeof bootId !== 'string') return null;
     return {
@@ -30,9 +30,9 @@ export function openBootStateFile(runtimeDirectory: string): StateFile<BootNotes
 }
 
 function parseNeed(value: unknown): RebootNeedReport | null {
-  if (!isRecord(value)) return null;
+  if (!isJsonObject(value)) return null;
   const { source, nextVersion } = value;
-  const rebootNeed = rebootNeeds.find((word) => word === value['rebootNeed']);
+  const rebootNeed = rebootNeedValues.find((word) => word === value['rebootNeed']);
   if (rebootNeed === undefined) return null;
   return {
     rebootNeed,

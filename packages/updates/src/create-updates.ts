@@ -11,9 +11,9 @@ import { readOsVersion } from './os-version.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import { SystemLoop } from './reboot-controller.ts';
+import { RebootController } from './reboot-controller.ts';
 import type { RebootControllerOptions } from './reboot-controller.ts';
-import { SystemState } from './os-state-reporter.ts';
+import { OsStateReporter } from './os-state-reporter.ts';
 
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 
@@ -33,7 +33,7 @@ export async function createOsUpdates(
   const { config, running, registry, clock, env } = context;
   if (config.agent.manager === 'user') return null;
   const log = context.log.child({ component: 'updates' });
-  const state = new SystemState({
+  const state = new OsStateReporter({
     bootId: running.machine.bootId,
     kernel: release(),
     file: openBootStateFile(config.runtime),
@@ -49,7 +49,7 @@ export async function createOsUpdates(
   };
   const run = async (signal: AbortSignal): Promise<void> => {
     const host = new BusHostSystem({ env, clock, log });
-    const loop = new SystemLoop({
+    const loop = new RebootController({
       state,
       host,
       systemd,

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
-import { unlessCode } from '@muster/host';
+import { fallbackOnErrorCodes } from '@muster/host';
 import type { MemberLocation } from '@muster/registry';
 
 /**
@@ -49,6 +49,6 @@ async function findMembers(
 
 async function addressesOf(host: string): Promise<string[]> {
   // The members of an external etcd may have names that only they can resolve.
-  const found = await lookup(host, { all: true }).catch(unlessCode(['ENOTFOUND'], []));
+  const found = await lookup(host, { all: true }).catch(fallbackOnErrorCodes(['ENOTFOUND'], []));
   return found.map(({ address }) => address);
 }

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Log, MachineSystem, Revision } from '@muster/core';
+import type { Log, MachineOsStatus, Revision } from '@muster/core';
 import type { StateFile } from '@muster/host';
 import type { SystemReporter } from '@muster/registry';
-import type { BootNotes } from './boot-state.ts';
+import type { BootState } from './boot-state.ts';
 
 /** The facts that are not saved across restarts. Each is null if unknown or not applicable. */
 interface Findings {
@@ -16,16 +16,16 @@ interface OsStateReporterOptions {
   readonly bootId: string;
   /** The release of the running kernel, as `uname -r` prints it. */
   readonly kernel: string;
-  readonly file: Pick<StateFile<BootNotes>, 'load' | 'save'>;
+  readonly file: Pick<StateFile<BootState>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
   readonly reporter: SystemReporter;
   readonly log: Log;
 }
 
 /** Holds the state of the operating system, and publishes each change in the machine's record. */
-export class SystemState {
+export class OsStateReporter {
   readonly #options: OsStateReporterOptions;
-  #notes: BootNotes;
+  #notes: BootState;
   #findings: Findings = { bootedAt: null, staysUp: null, etcdMembers: null, failedUnits: null };
 
   constructor(options: OsStateReporterOptions) {
@@ -39,7 +39,7 @@ export class SystemState {
     };
   }
 
-  get notes(): BootNotes {
+  get notes(): BootState {
     return this.#notes;
   }
 
@@ -67,7 +67,7 @@ export class SystemState {
    * Saves and publishes a change. Never rejects: a full /run must not prevent the reboot that
    * empties it.
    */
-  async note(change: Partial<BootNotes>): Promise<void> {
+  async note(change: Partial<BootState>): Promise<void> {
     const { file, reporter, log } = this.#options;
     const notes = { ...this.#notes, ...change };
     if (isDeepStrictEqual(notes, this.#notes)) return;
@@ -94,7 +94,7 @@ export class SystemState {
     return true;
   }
 
-  #system(): MachineSystem {
+  #system(): MachineOsStatus {
     const { version, need, neededSince, goesDown } = this.#notes;
     const { bootedAt, staysUp, etcdMembers, failedUnits } = this.#findings;
     const since = neededSince ?? bootedAt;

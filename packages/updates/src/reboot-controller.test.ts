@@ -1,12 +1,12 @@
 import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
-import type { MachineSystem, RebootTask } from '@muster/core';
+import type { MachineOsStatus, RebootTask } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Inhibitor } from '@muster/systemd';
-import type { BootNotes } from './boot-state.ts';
+import type { BootState } from './boot-state.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import { SystemLoop } from './reboot-controller.ts';
-import { SystemState } from './os-state-reporter.ts';
+import { RebootController } from './reboot-controller.ts';
+import { OsStateReporter } from './os-state-reporter.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -24,7 +24,7 @@ const facts = {
 class TestMachine {
   readonly clock = new VirtualClock();
   /** Each `system` that was written. */
-  readonly written: MachineSystem[] = [];
+  readonly written: MachineOsStatus[] = [];
   readonly store = new MemoryStore({
     onCommit: (events) => {
       for (const event of events) {
@@ -48,9 +48,9 @@ class TestMachine {
   /** The copies are kept out of their names. */
   isLeaving = false;
   stop = (): Promise<void> => Promise.resolve();
-  #notes: BootNotes | null = null;
+  #notes: BootState | null = null;
 
-  get system(): MachineSystem | undefined {
+  get system(): MachineOsStatus | undefined {
     return this.written.at(-1);
   }
 
@@ -59,7 +59,7 @@ class TestMachine {
     await this.stop();
     const { clock } = this;
     const registry = openFakeRegistry(this.store, { machineId: 'a', clock });
-    const state = new SystemState({
+    const state = new OsStateReporter({
       kernel: '6.12.1',
       bootId: 'boot',
       file: {
@@ -75,7 +75,7 @@ class TestMachine {
       { ...facts, bootId: 'boot' },
       { ttlSeconds: 8, leaseStore: new MemoryLeaseStore() },
     );
-    const loop = new SystemLoop({
+    const loop = new RebootController({
       state,
       clock,
       log,

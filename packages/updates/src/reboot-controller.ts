@@ -23,7 +23,7 @@ const membersMaxAgeMs = 30_000;
 const maxFailedUnits = 200;
 
 /** Reports the state of the operating system to the leader, and carries out its reboot task. */
-export class SystemLoop {
+export class RebootController {
   readonly #options: RebootControllerOptions;
   readonly #loop: ReconcileLoop;
   readonly #rebooter: Rebooter;

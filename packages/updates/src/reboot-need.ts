@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { anyOtherVersion } from '@muster/core';
-import type { Clock, MachineSystem } from '@muster/core';
+import { unknownNextOsVersion } from '@muster/core';
+import type { Clock, MachineOsStatus } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 
-export type RebootNeedReport = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
+export type RebootNeedReport = Pick<MachineOsStatus, 'rebootNeed' | 'source' | 'nextVersion'>;
 
 /** `cause` identifies a failure of a source. Unlike the message, it is stable across polls. */
 type Finding = RebootNeedReport & { readonly cause?: string };
@@ -76,7 +76,7 @@ async function askEngine({ host }: RebootNeedSources): Promise<Finding> {
     if (staged === null) return no;
     // Strip the build id, so that the version can be compared with VERSION_ID of os-release.
     const version = toShortLine(staged).replace(/\+.*/, '');
-    const nextVersion = /^[0.]*$/.test(version) ? anyOtherVersion : version;
+    const nextVersion = /^[0.]*$/.test(version) ? unknownNextOsVersion : version;
     return { rebootNeed: 'yes', source: 'update_engine', nextVersion };
   } catch (error) {
     const source = `update_engine cannot be asked: ${toShortLine(error)}`;

@@ -6,10 +6,10 @@ import { findRebootBlocker } from './permission.ts';
 import type { RebootPermission } from './permission.ts';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import type { SystemState } from './os-state-reporter.ts';
+import type { OsStateReporter } from './os-state-reporter.ts';
 
 export interface RebooterOptions {
-  readonly state: SystemState;
+  readonly state: OsStateReporter;
   readonly agent: Pick<AgentRegistry, 'snapshot'>;
   readonly clients: Pick<Agent['leaving'], 'mayGoDown' | 'staysUp'>;
   readonly host: Pick<HostSystem, 'blockers' | 'isGoingDown' | 'reboot'>;

@@ -3,8 +3,8 @@ import { factsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
 import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import { autoPort, autoPorts } from '@muster/core/routes';
-import type { PortStore } from '@muster/core/routes';
+import { autoPort, autoPortRange } from '@muster/core/routes';
+import type { AutoPortStore } from '@muster/core/routes';
 import {
   chooseAutoPort,
   chooseProjectPort,
@@ -22,7 +22,7 @@ import type { CheckpointCache } from './checkpoints.ts';
 export interface AutoPortOptions {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
   /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
-  readonly portStore?: PortStore | undefined;
+  readonly portStore?: AutoPortStore | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -297,7 +297,7 @@ function hasOneFile({ assignment, checkpoint, fileHash, loaded }: UnitInput): bo
 function noFreePort(spans: readonly PortSpan[] | null): Error {
   return new Error(
     spans === null
-      ? `no port from ${autoPorts.first} to ${autoPorts.last} is free`
+      ? `no port from ${autoPortRange.first} to ${autoPortRange.last} is free`
       : `none of its project's ports (${spans.map(formatPortSpan).join(', ')}) is free: ask an admin for more`,
   );
 }

@@ -4,12 +4,12 @@ import type {
   CheckpointStore,
   Log,
   Revision,
-  RunNote,
+  InvocationNote,
   UnitCheckpoint,
 } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
 
-const noNote: RunNote = {};
+const noNote: InvocationNote = {};
 
 /**
  * The checkpoints of all units, in memory and in /run/muster.
@@ -22,7 +22,7 @@ export class CheckpointCache {
   readonly #log: Pick<Log, 'warn'>;
   readonly #checkpoints = new Map<string, UnitCheckpoint>();
   /** Notes are stored in the checkpoints, but kept apart here so that no plan depends on them. */
-  readonly #notes = new Map<string, RunNote>();
+  readonly #notes = new Map<string, InvocationNote>();
   readonly #ports = new Map<string, number>();
   readonly #unwritten = new Map<string, string>();
 
@@ -65,12 +65,12 @@ export class CheckpointCache {
     return this.#checkpoints.get(unit) ?? null;
   }
 
-  noteOf(unit: string): RunNote {
+  noteOf(unit: string): InvocationNote {
     return this.#notes.get(unit) ?? noNote;
   }
 
   /** Stores what the agent has observed of a unit's runs. `retry` repeats a failed write. */
-  async note(unit: string, note: RunNote): Promise<void> {
+  async note(unit: string, note: InvocationNote): Promise<void> {
     this.#notes.set(unit, note);
     const checkpoint = this.#checkpoints.get(unit);
     if (checkpoint !== undefined) await this.#write(checkpoint);

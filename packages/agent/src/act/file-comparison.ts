@@ -1,4 +1,4 @@
-import { parseIfValid, runtimeHash } from '@muster/core';
+import { tryParseUnitFile, runtimeOptionsHash } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
@@ -8,7 +8,7 @@ import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
  */
 export class UnitFileComparer {
   readonly #log: Pick<Log, 'warn'>;
-  /** The `runtimeHash` of each compared file, by its hash. Null if etcd has no valid text. */
+  /** The `runtimeOptionsHash` of each compared file, by its hash. Null if etcd has no valid text. */
   readonly #known = new Map<string, string | null>();
 
   constructor(log: Pick<Log, 'warn'>) {
@@ -58,6 +58,6 @@ function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
 }
 
 function runtimeHashOf(text: string | undefined): string | null {
-  const file = parseIfValid(text);
-  return file && runtimeHash(file);
+  const file = tryParseUnitFile(text);
+  return file && runtimeOptionsHash(file);
 }

@@ -1,14 +1,14 @@
 import { groupBy, MusterError, networkNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
-import { copiesByRoute, routeKey, tableOf } from '@muster/core/routes';
-import type { Route, RouteCopy } from '@muster/core/routes';
+import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes';
+import type { Route, RouteBackend } from '@muster/core/routes';
 import { unknownVisibility } from '../decide/drain.ts';
 import type { NameVisibility } from '../decide/drain.ts';
 
 type Records = ReadonlyMap<string, Address>;
 
 /** Watches the `address/` records to tell whether cluster names resolve to this machine's units. */
-export class OwnAddresses {
+export class LocalAddressWatcher {
   readonly #machine: string;
   readonly #watched: WatchedRecords<Address>;
   readonly #clock: Clock;
@@ -16,7 +16,7 @@ export class OwnAddresses {
   readonly #outSince = new Map<string, number | null>();
   /** Caches the addresses that are up for each `sharedName`, per version of the records. */
   readonly #upByName = new WeakMap<Records, ReadonlyMap<string, readonly Address[]>>();
-  readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteCopy[]>>();
+  readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteBackend[]>>();
 
   constructor(machine: string, watched: WatchedRecords<Address>, clock: Clock) {
     this.#machine = machine;
@@ -53,11 +53,11 @@ export class OwnAddresses {
   holdsRequests(routes: readonly Route[]): boolean {
     const records = this.#records();
     if (records === null) return false;
-    const byRoute = this.#byRoute.get(records) ?? copiesByRoute(records.values());
+    const byRoute = this.#byRoute.get(records) ?? backendsByRoute(records.values());
     this.#byRoute.set(records, byRoute);
     return routes.some((route) => {
       const copies = byRoute.get(routeKey(route));
-      return copies !== undefined && tableOf(copies).length === 0;
+      return copies !== undefined && activeBackends(copies).length === 0;
     });
   }
 

@@ -1,4 +1,4 @@
-import type { AgentSnapshot, Assignment, LoadedUnit, RunMark, Systemd } from '@muster/core';
+import type { AgentSnapshot, Assignment, LoadedUnit, JobRunMark, Systemd } from '@muster/core';
 import { markKeptOrAdopted } from '../decide/kept.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
@@ -28,7 +28,7 @@ export function indexUnitsByName(units: readonly LoadedUnit[]): Map<string, Load
 
 /** Builds each unit's `UnitInput`. An unchanged input is the same object as in the last call. */
 export class UnitInputCollector {
-  #marks: ReadonlyMap<string, RunMark | null> = new Map();
+  #marks: ReadonlyMap<string, JobRunMark | null> = new Map();
   #previous = new Map<string, UnitInput>();
   /** Whether the last `read` found a unit that was added, removed or assigned anew. */
   hasNewAssignments = false;
@@ -51,7 +51,7 @@ export class UnitInputCollector {
     checkpoints: Pick<CheckpointCache, 'all'>,
     systemd: Pick<Systemd, 'runMark'>,
   ): Promise<void> {
-    const marks = new Map<string, RunMark | null>();
+    const marks = new Map<string, JobRunMark | null>();
     // A kept job may be assigned during the pass. If it were adopted without its mark, it would
     // rerun.
     const units = keepsUnits === true ? [...assignments, ...checkpoints.all()] : assignments;

@@ -1,4 +1,4 @@
-import type { RunNote, RunTimes } from '@muster/core';
+import type { InvocationNote, InvocationTimes } from '@muster/core';
 import { detectCrashes } from './crashes.ts';
 import type { ServiceObservation } from './crashes.ts';
 
@@ -6,10 +6,14 @@ const unit = { name: 'a.service', loadState: 'loaded', job: null };
 const running = { ...unit, activeState: 'active', subState: 'running' };
 const failed = { ...unit, activeState: 'failed', subState: 'failed' };
 const badRun = { invocationId: 'b', result: 'timeout', exit: null };
-const seen: RunNote = { active: { invocationId: 'a', since: 1_000 } };
+const seen: InvocationNote = { active: { invocationId: 'a', since: 1_000 } };
 
 /** Looks at 20 s. An earlier run was active from 1 s to 4 s, and the last one began at 5 s. */
-function crashes(note: RunNote, look: Partial<ServiceObservation>, times: Partial<RunTimes> = {}) {
+function crashes(
+  note: InvocationNote,
+  look: Partial<ServiceObservation>,
+  times: Partial<InvocationTimes> = {},
+) {
   const all = { restarts: 0, mainStartedAt: 5_000, activeAt: 1_000, activeUntil: 4_000, ...times };
   const usual = { loaded: failed, run: badRun, failedStart: null, requestedAt: null, now: 20_000 };
   return detectCrashes(note, { ...usual, ...look }, { times: all, mayEndQuietly: false });

@@ -1,11 +1,17 @@
 import { activityOf, isActive } from '@muster/core';
-import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
+import type {
+  Crash,
+  LoadedUnit,
+  InvocationNote,
+  InvocationTimes,
+  UnitInvocation,
+} from '@muster/core';
 
 /** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
 export interface ServiceObservation {
   readonly loaded: LoadedUnit | null;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
-  readonly run: UnitRun | null;
+  readonly run: UnitInvocation | null;
   /** The result of a start job that has failed since the last observation, or null. */
   readonly failedStart: string | null;
   /** When muster last requested a start, or null if that is not known. */
@@ -15,7 +21,7 @@ export interface ServiceObservation {
 
 /** Returns whether the run that was seen active has ended or is ending. */
 export function hasActiveRunEnded(
-  { active }: RunNote,
+  { active }: InvocationNote,
   { loaded, run }: ServiceObservation,
 ): boolean {
   if (active === undefined) return false;
@@ -24,9 +30,9 @@ export function hasActiveRunEnded(
 
 /** Returns the ended run that systemd still shows, or null if its end is already recorded. */
 export function findNewlyEndedRun(
-  note: RunNote,
+  note: InvocationNote,
   { loaded, run }: ServiceObservation,
-): UnitRun | null {
+): UnitInvocation | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
   const activity = activityOf(loaded);
   // A service whose main process has ended is stopped without a job.
@@ -43,9 +49,9 @@ export function findNewlyEndedRun(
  * @param mayEndQuietly - whether the service can become inactive by itself, without a restart
  */
 export function detectCrashes(
-  note: RunNote,
+  note: InvocationNote,
   look: ServiceObservation,
-  { times, mayEndQuietly }: { times: RunTimes | null; mayEndQuietly: boolean },
+  { times, mayEndQuietly }: { times: InvocationTimes | null; mayEndQuietly: boolean },
 ): Crash[] {
   const { loaded, failedStart, requestedAt, now } = look;
   const { active } = note;
@@ -79,8 +85,8 @@ export function detectCrashes(
 }
 
 function crashOf(
-  { invocationId, result, exit }: UnitRun,
-  { mainStartedAt, activeAt, activeUntil }: RunTimes,
+  { invocationId, result, exit }: UnitInvocation,
+  { mainStartedAt, activeAt, activeUntil }: InvocationTimes,
   { requestedAt, now }: Pick<ServiceObservation, 'requestedAt' | 'now'>,
 ): Crash {
   const how = { invocationId, result: result ?? 'unknown', ...(exit === null ? {} : { exit }) };

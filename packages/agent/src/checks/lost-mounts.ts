@@ -1,12 +1,12 @@
 import { factsOf } from '@muster/core';
-import type { RunNote, Unsubscribe } from '@muster/core';
+import type { InvocationNote, Unsubscribe } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { AssignmentProblem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';
 import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
 
-type Mounted = Pick<NonNullable<RunNote['active']>, 'mounted' | 'destinations'>;
+type Mounted = Pick<NonNullable<InvocationNote['active']>, 'mounted' | 'destinations'>;
 
 /**
  * Notices that a running service has lost its files. A mount sticks to a file or folder that is

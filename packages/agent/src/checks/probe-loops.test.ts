@@ -1,4 +1,4 @@
-import type { Check, Clock, Probe, ProbeResult } from '@muster/core';
+import type { HealthCheck, Clock, Probe, ProbeResult } from '@muster/core';
 import { ProbeLoops } from './probe-loops.ts';
 import type { ProbedServiceRun } from './probe-loops.ts';
 import { newPassingTally } from './probe-tally.ts';
@@ -23,7 +23,13 @@ function setUp() {
 }
 
 function runOf(unit: string, probe: Probe): ProbedServiceRun {
-  const check: Check = { probe, intervalMs: 2_000, timeoutMs: 500, startMs: 0, restartMs: null };
+  const check: HealthCheck = {
+    probe,
+    intervalMs: 2_000,
+    timeoutMs: 500,
+    startMs: 0,
+    restartMs: null,
+  };
   return { unit, checked: { check, text: '', key: '' }, count: newPassingTally(0) };
 }
 

@@ -1,4 +1,4 @@
-import type { Check } from '@muster/core';
+import type { HealthCheck } from '@muster/core';
 import fc from 'fast-check';
 import {
   newPassingTally,
@@ -10,7 +10,7 @@ import {
 } from './probe-tally.ts';
 import type { ProbeTally } from './probe-tally.ts';
 
-const check: Check = {
+const check: HealthCheck = {
   probe: { type: 'tcp', port: 80, address: null },
   intervalMs: 2_000,
   timeoutMs: 2_000,
@@ -133,7 +133,7 @@ test('a long CheckTimeoutSec= does not outlast CheckStartSec=', () => {
 });
 
 test('containers are asked at the same moments', () => {
-  const container: Check = { ...check, probe: { type: 'container' } };
+  const container: HealthCheck = { ...check, probe: { type: 'container' } };
   const next = (count: ProbeTally, ended: number): number =>
     nextProbeAt(count, container, { began: 0, ended });
   expect([

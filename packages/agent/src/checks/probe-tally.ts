@@ -1,7 +1,7 @@
-import type { Check, CheckFault, CheckState, CheckTally } from '@muster/core';
+import type { HealthCheck, ProbeFailure, CheckState, HealthCheckTally } from '@muster/core';
 
 /** The accumulated probe results for one run of a service. Times are ms on the boot clock. */
-export interface ProbeTally extends CheckTally {
+export interface ProbeTally extends HealthCheckTally {
   /**
    * How many probes in a row have contradicted `status`, or have failed an outdated check. While
    * the check is pending, it counts the different faults that were published instead.
@@ -27,7 +27,7 @@ const longestHoldMs = 5 * 60_000;
 
 const noStreak = { streak: 0, streakSince: 0 };
 
-export function resumeProbeTally(tally: CheckTally): ProbeTally {
+export function resumeProbeTally(tally: HealthCheckTally): ProbeTally {
   return { ...tally, ...noStreak };
 }
 
@@ -70,8 +70,8 @@ export function tallyAfterPassedProbe(count: ProbeTally, now: number): ProbeTall
 
 export function tallyAfterFailedProbe(
   count: ProbeTally,
-  check: Check,
-  fault: CheckFault,
+  check: HealthCheck,
+  fault: ProbeFailure,
   now: number,
 ): ProbeTally {
   const { state, since } = count;
@@ -94,7 +94,7 @@ export function tallyAfterFailedProbe(
   return failing(holdMs < firstHoldMs ? 0 : holdMs);
 }
 
-const unmade: CheckFault = {
+const unmade: ProbeFailure = {
   code: 'no-verdict',
   question: 'Check=',
   answer: "musterd cannot make the probe; musterd's journal on that machine says why",
@@ -107,7 +107,7 @@ const unmade: CheckFault = {
  */
 export function tallyAfterUnusableProbe(
   count: ProbeTally,
-  check: Check,
+  check: HealthCheck,
   voidMs: number,
   now: number,
 ): ProbeTally {
@@ -127,7 +127,7 @@ interface Span {
 }
 
 /** Returns when the probe after this one is due. */
-export function nextProbeAt(count: ProbeTally, check: Check, { began, ended }: Span): number {
+export function nextProbeAt(count: ProbeTally, check: HealthCheck, { began, ended }: Span): number {
   const { type } = check.probe;
   const isPending = count.state.status === 'pending';
   if (type === 'container') {
@@ -142,7 +142,11 @@ export function nextProbeAt(count: ProbeTally, check: Check, { began, ended }: S
 }
 
 /** Returns a probe's timeout, shortened so that a start does not run far past `CheckStartSec=`. */
-export function probeTimeoutMs({ state, since }: ProbeTally, check: Check, now: number): number {
+export function probeTimeoutMs(
+  { state, since }: ProbeTally,
+  check: HealthCheck,
+  now: number,
+): number {
   if (state.status !== 'pending') return check.timeoutMs;
   const leftMs = Math.ceil((since + check.startMs - now) / 1_000) * 1_000;
   return Math.min(check.timeoutMs, Math.max(2_000, leftMs));

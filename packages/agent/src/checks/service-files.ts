@@ -1,20 +1,20 @@
-import { factsOf, lastOption, parseIfValid, quadletTypeIn } from '@muster/core';
-import type { Check, Log, ProbeRequest } from '@muster/core';
-import { checkMarkedText, readMark } from '@muster/core/confinement';
+import { factsOf, lastOption, tryParseUnitFile, quadletTypeIn } from '@muster/core';
+import type { HealthCheck, Log, ProbeRequest } from '@muster/core';
+import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** A service's health check, with the text of the unit file that defines it. */
 export interface ServiceHealthCheck extends Pick<ProbeRequest, 'route'> {
-  readonly check: Check;
+  readonly check: HealthCheck;
   readonly text: string;
   /** Changes with everything that can change the result of a probe. */
   readonly key: string;
 }
 
-/** The `key` of a container that has `HealthCmd=` and no `Check=`. */
+/** The `key` of a container that has `HealthCmd=` and no `HealthCheck=`. */
 export const advisoryCheckKey = 'advisory';
 
-const healthCommand: Check = {
+const healthCommand: HealthCheck = {
   probe: { type: 'container' },
   intervalMs: 5_000,
   timeoutMs: 2_000,
@@ -79,13 +79,13 @@ function hashOf({ checkpoint, assignment }: UnitInput): string {
 
 function checkIn(unit: string, text: string): ServiceHealthCheck | null {
   // Never run the check command of an invalid confined unit, even if a unit of its name is active.
-  if (readMark(text) !== null && checkMarkedText(unit, text).length > 0) return null;
+  if (readConfinedMark(text) !== null && verifyConfinedText(unit, text).length > 0) return null;
   if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
     const { check, routes } = factsOf(unit, text).requirements;
     const key = JSON.stringify([check?.probe, check?.timeoutMs]);
     return check && { check, text, key, route: routes?.[0] };
   }
-  const file = text.includes('\nHealthCmd=') ? parseIfValid(text) : null;
+  const file = text.includes('\nHealthCmd=') ? tryParseUnitFile(text) : null;
   if (file === null || quadletTypeIn(file) !== 'container') return null;
   const command = lastOption(file, 'Container', 'HealthCmd') ?? '';
   if (command === '' || command === 'none' || factsOf(unit, text).isOneshot) return null;

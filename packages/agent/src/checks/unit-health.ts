@@ -1,5 +1,11 @@
 import { factsOf, isActive } from '@muster/core';
-import type { CheckTally, Crash, RunNote, Systemd, UnitRun } from '@muster/core';
+import type {
+  HealthCheckTally,
+  Crash,
+  InvocationNote,
+  Systemd,
+  UnitInvocation,
+} from '@muster/core';
 import type { CheckpointCache } from '../act/checkpoints.ts';
 import type { AssignmentProblem, HealthFields } from '../decide/states.ts';
 import { readHealingOptions } from '../decide/unit-options.ts';
@@ -47,7 +53,7 @@ const crashStaysMs = 60_000;
 
 /**
  * Monitors this machine's services: it runs their health checks and detects crashes. Its findings
- * are stored in the `RunNote` of each checkpoint, where the next musterd finds them.
+ * are stored in the `InvocationNote` of each checkpoint, where the next musterd finds them.
  */
 export class UnitHealthMonitor {
   readonly #options: HealthOptions;
@@ -123,13 +129,13 @@ export class UnitHealthMonitor {
   }
 
   /**
-   * Updates the service's `RunNote`, and returns the state of its check and its last crash.
+   * Updates the service's `InvocationNote`, and returns the state of its check and its last crash.
    * @param run - null if systemd was not asked, because the unit has not changed
    * @throws if systemd does not respond; nothing is recorded then
    */
   async observe(
     input: UnitInput,
-    run: UnitRun | null,
+    run: UnitInvocation | null,
     events: HealthEvents,
   ): Promise<HealthFields> {
     const { unit, checkpoint, loaded } = input;
@@ -167,7 +173,11 @@ export class UnitHealthMonitor {
     };
   }
 
-  async #noteEnds(input: UnitInput, note: RunNote, look: ServiceObservation): Promise<RunNote> {
+  async #noteEnds(
+    input: UnitInput,
+    note: InvocationNote,
+    look: ServiceObservation,
+  ): Promise<InvocationNote> {
     const shown = findNewlyEndedRun(note, look);
     const hasGone = hasActiveRunEnded(note, look);
     if (shown === null && !hasGone && look.failedStart === null) return note;
@@ -195,7 +205,11 @@ export class UnitHealthMonitor {
     return { ...crash, invocationId, result, ...(exit === null ? {} : { exit }) };
   }
 
-  async #findCrashes(input: UnitInput, note: RunNote, look: ServiceObservation): Promise<Crash[]> {
+  async #findCrashes(
+    input: UnitInput,
+    note: InvocationNote,
+    look: ServiceObservation,
+  ): Promise<Crash[]> {
     const { systemd } = this.#options;
     const { unit, checkpoint, loaded } = input;
     const text = this.textOf(input);
@@ -210,7 +224,7 @@ export class UnitHealthMonitor {
     return wasStopped ? [] : crashes;
   }
 
-  #withoutCheck(unit: string, note: RunNote): RunNote {
+  #withoutCheck(unit: string, note: InvocationNote): InvocationNote {
     this.#probed.delete(unit);
     return note.check === undefined ? note : { ...note, check: undefined };
   }
@@ -218,9 +232,9 @@ export class UnitHealthMonitor {
   /** Updates the check in the note. `wasSeen` says whether an earlier pass saw this run active. */
   #noteCheck(
     unit: string,
-    note: RunNote,
-    { file, run, wasSeen }: { file: ServiceFile; run: UnitRun | null; wasSeen: boolean },
-  ): RunNote {
+    note: InvocationNote,
+    { file, run, wasSeen }: { file: ServiceFile; run: UnitInvocation | null; wasSeen: boolean },
+  ): InvocationNote {
     const { checked } = file;
     if (checked === null) return this.#withoutCheck(unit, note);
     const { key } = checked;
@@ -242,7 +256,7 @@ export class UnitHealthMonitor {
 /** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
 function firstCount(
   { key }: ServiceHealthCheck,
-  noted: (CheckTally & { key: string }) | null,
+  noted: (HealthCheckTally & { key: string }) | null,
   wasSeen: boolean,
   now: number,
 ): ProbeTally {

@@ -5,7 +5,7 @@ import {
   namedCredentials,
   parseUnitFile,
   ReconcileLoop,
-  restartRevisionFor,
+  credentialRestartRevision,
   StoreUnavailableError,
   untilAborted,
 } from '@muster/core';
@@ -41,7 +41,7 @@ const idleMs = 24 * 3_600_000;
  * ones. No file changes if a read fails or during the hold after a restore, nor those of kept
  * units.
  */
-export class CredentialKeeper {
+export class CredentialController {
   readonly #options: CredentialControllerOptions;
   readonly #values: LocalCredentials;
   readonly #use = new CredentialUsage();
@@ -150,7 +150,7 @@ export class CredentialKeeper {
     return Math.max(
       0,
       ...records.map((record, index) =>
-        restartRevisionFor(record ?? undefined, needs[index]?.isImported),
+        credentialRestartRevision(record ?? undefined, needs[index]?.isImported),
       ),
     );
   }

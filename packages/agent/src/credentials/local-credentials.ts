@@ -3,12 +3,14 @@ import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@must
 import type { CredentialFiles } from './credential-files.ts';
 
 /** Fetches a credential's value and its record's mod revision. Returns null if it is not set. */
-export type FetchValue = (
+export type FetchCredentialValue = (
   name: string,
 ) => Promise<{ readonly value: Uint8Array; readonly revision: Revision } | null>;
 
 /** Fetches values directly from etcd. Workers cannot use this, because they may not read them. */
-export function fetchFromStore(store: Pick<CredentialRegistry, 'read'>): FetchValue {
+export function credentialFetcherForEtcd(
+  store: Pick<CredentialRegistry, 'read'>,
+): FetchCredentialValue {
   return async (name) => {
     const found = await store.read(name);
     return found && { value: found.value, revision: found.credential.modRevision };
@@ -17,7 +19,7 @@ export function fetchFromStore(store: Pick<CredentialRegistry, 'read'>): FetchVa
 
 export interface LocalCredentialsOptions {
   readonly files: CredentialFiles;
-  readonly fetch: FetchValue;
+  readonly fetch: FetchCredentialValue;
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -1,8 +1,8 @@
 import { hash as digest } from 'node:crypto';
-import { factsOf, parseIfValid } from '@muster/core';
-import { readMark, sandboxLimitsIn } from '@muster/core/confinement';
+import { factsOf, tryParseUnitFile } from '@muster/core';
+import { readConfinedMark, readSandboxLimits } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import { autoPorts } from '@muster/core/routes';
+import { autoPortRange } from '@muster/core/routes';
 
 /** How many departed units keep their former ports reserved. */
 const maxFormer = 1_000;
@@ -10,16 +10,16 @@ const maxFormer = 1_000;
 /** Returns the TCP ports that a unit file names, and that `Ports=auto` could choose. Pure. */
 export function fixedPortsInAutoRange(unit: string, text = ''): number[] {
   if (!/^(?:Ports=(?!auto$)|PublishPort=|Listen)/m.test(text)) return [];
-  const isConfined = readMark(text) !== null;
+  const isConfined = readConfinedMark(text) !== null;
   return (factsOf(unit, text).requirements.resources?.ports ?? [])
     .flatMap(({ protocol, port }) => (protocol === 'tcp' ? port : []))
-    .filter((port) => isConfined || isPortInRanges([autoPorts], port));
+    .filter((port) => isConfined || isPortInRanges([autoPortRange], port));
 }
 
 /** Returns the ports allowed for a confined unit's project, or null if the unit is not confined. */
 export function projectPortRanges(text: string): readonly PortSpan[] | null {
-  const mark = readMark(text);
-  return mark && sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] }).ports;
+  const mark = readConfinedMark(text);
+  return mark && readSandboxLimits(mark.project, tryParseUnitFile(text) ?? { options: [] }).ports;
 }
 
 export function isPortInRanges(spans: readonly PortSpan[], port: number): boolean {
@@ -57,7 +57,7 @@ export function chooseAutoPort(
   remembered: ReadonlyMap<string, number>,
   busy: ReadonlySet<number>,
 ): number | null {
-  const { first, last } = autoPorts;
+  const { first, last } = autoPortRange;
   const ofOthers = new Set([...remembered].flatMap(([name, port]) => (name === unit ? [] : port)));
   const isFree = (port: number): boolean => !busy.has(port) && !ofOthers.has(port);
   const own = remembered.get(unit) ?? 0;

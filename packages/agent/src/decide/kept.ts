@@ -1,5 +1,5 @@
 import { isHolder } from '@muster/core';
-import type { AgentSnapshot, Assignment, RunMark, UnitCheckpoint } from '@muster/core';
+import type { AgentSnapshot, Assignment, JobRunMark, UnitCheckpoint } from '@muster/core';
 import { isUp } from './is-up.ts';
 import { credentialRevisions } from './new-credentials.ts';
 import { emptyTask } from './plan-ends.ts';
@@ -53,7 +53,10 @@ export function markKeptOrAdopted(
 }
 
 /** Predicts from the checkpoint alone, without systemd, whether a restore will keep the unit. */
-export function wouldKeep(checkpoint: UnitCheckpoint, assignment: Assignment | null): boolean {
+export function wouldKeepAfterRestore(
+  checkpoint: UnitCheckpoint,
+  assignment: Assignment | null,
+): boolean {
   return wouldBeEnded({ assignment, loaded: null }, checkpoint);
 }
 
@@ -131,7 +134,7 @@ function handedOn({
   checkpoint,
   mark,
   equivalentHashes = [],
-}: UnitInput): RunMark | null {
+}: UnitInput): JobRunMark | null {
   const run = assignment?.run;
   if (run?.outcome !== 'open' || run.rerun !== 0 || mark == null) return null;
   const hasEnded = ['succeeded', 'skipped', 'failed'].includes(mark.stage);

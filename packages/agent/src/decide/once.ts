@@ -1,5 +1,5 @@
-import { failedRunPhrase, failureStatus, isHolder, isJobDone } from '@muster/core';
-import type { Assignment, Run, RunMark, RunStage, StateReport } from '@muster/core';
+import { describeFailedJobRun, failureStatusText, isHolder, isJobDone } from '@muster/core';
+import type { Assignment, JobRun, JobRunMark, JobRunStage, StateReport } from '@muster/core';
 import { isUp } from './is-up.ts';
 import { isStartRequested } from './requested-start.ts';
 import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
@@ -10,7 +10,7 @@ import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
  */
 
 /** Returns the stage of the assigned run, or undefined if this machine has no mark for that run. */
-function stageOf({ assignment, mark }: UnitInput): RunStage | undefined {
+function stageOf({ assignment, mark }: UnitInput): JobRunStage | undefined {
   return mark != null && mark.run === assignment?.run?.id ? mark.stage : undefined;
 }
 
@@ -34,7 +34,7 @@ export function isAwaitingRunDecision(input: UnitInput, bootId: string): boolean
 }
 
 /** Returns the job's next mark, null to remove its mark, or undefined to leave it unchanged. */
-export function nextRunMark(input: UnitInput, bootId: string): RunMark | null | undefined {
+export function nextRunMark(input: UnitInput, bootId: string): JobRunMark | null | undefined {
   const { assignment, mark } = input;
   if (assignment?.run === undefined) return undefined;
   const { run } = assignment;
@@ -45,11 +45,11 @@ export function nextRunMark(input: UnitInput, bootId: string): RunMark | null | 
 }
 
 function nextStage(
-  stage: RunStage | undefined,
-  { outcome }: Run,
+  stage: JobRunStage | undefined,
+  { outcome }: JobRun,
   assignment: Assignment,
   bootId: string,
-): RunStage | undefined {
+): JobRunStage | undefined {
   if (outcome === 'succeeded' || outcome === 'skipped') return outcome;
   if (stage !== undefined && stage !== 'permitted') return stage;
   if (isOpenHere(assignment, bootId)) return isLaunched(assignment) ? 'permitted' : 'withdrawn';
@@ -109,10 +109,10 @@ export function withOnceRunResult(plain: StateReport, input: UnitInput): StateRe
     return { ...state, result: 'success', ...(stage === 'skipped' ? { isSkipped: true } : {}) };
   }
   if (stage === 'failed') {
-    const status = plain.activeState === 'failed' ? failureStatus(plain) : null;
-    return { ...state, problem: failedRunPhrase(unit, { ...run, outcome: 'failed' }, status) };
+    const status = plain.activeState === 'failed' ? failureStatusText(plain) : null;
+    return { ...state, problem: describeFailedJobRun(unit, { ...run, outcome: 'failed' }, status) };
   }
-  if (run.outcome !== 'open') return { ...state, problem: failedRunPhrase(unit, run) };
+  if (run.outcome !== 'open') return { ...state, problem: describeFailedJobRun(unit, run) };
   const hasFailedToStart = stage === 'permitted' && state.result !== 'success';
   return hasFailedToStart ? state : { ...state, result: null };
 }

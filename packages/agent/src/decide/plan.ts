@@ -1,5 +1,5 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { getsNoFile, isTrigger, waitsForRestart } from '@muster/core';
+import { mustWithholdUnitFile, isTrigger, waitsForRestart } from '@muster/core';
 import { isUnitStopping, isUp } from './is-up.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
@@ -43,7 +43,8 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (assignment === null) return planRemoval(input);
   if (assignment.role === 'released') return planReleasedUnit(input, assignment);
   if (assignment.isLeaving === true) return planLeaving(input, assignment, facts);
-  const isPrepared = getsNoFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
+  const isPrepared =
+    mustWithholdUnitFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
   const needsWrite = input.fileHash !== assignment.hash && !isPrepared;
   const requested =
     assignment.desiredState === 'launched'

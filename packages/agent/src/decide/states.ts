@@ -5,13 +5,9 @@ import {
   sameTimer,
   waitsForRestart,
 } from '@muster/core';
-import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
-import {
-  FilesNoSpaceError,
-  FilesUnavailableError,
-  storedImageRepository,
-} from '@muster/core/files';
-import type { Download } from '@muster/core/files';
+import type { ProblemDetails, ProcessExit, StateReport, UnitInvocation } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
+import type { PendingDownload } from '@muster/core/files';
 import { isUp } from './is-up.ts';
 import { lastRequestedState } from './kept.ts';
 import { withOnceRunResult } from './once.ts';
@@ -43,12 +39,12 @@ export interface UnitStateInputs {
   /** The current time, in ms since the epoch. */
   readonly now: number;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
-  readonly run: UnitRun | null;
+  readonly run: UnitInvocation | null;
   /** Why the last task failed, or null if it succeeded. */
   readonly problem: AssignmentProblem | null;
   /** Why the unit's checkpoint could not be written after its task, or null if it was. */
   readonly unwritten: string | null;
-  readonly download?: Download | undefined;
+  readonly download?: PendingDownload | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
   /** The number of recent restarts if the unit is flapping, otherwise null. */
@@ -112,14 +108,14 @@ function deriveProblem(
   return hasEnded ? unwritten : null;
 }
 
-function shownDownload(download: Download | undefined): Download | undefined {
+function shownDownload(download: PendingDownload | undefined): PendingDownload | undefined {
   if (download?.pulling === undefined) return download;
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
 /** Truncates tree digests, since deployers see all states and could mount a tree by its digest. */
 function withShortDigests(text: string): string {
-  const stored = `(/trees/|/objects/|${storedImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
+  const stored = `(/trees/|/objects/|${treeImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');
 }
 
@@ -219,7 +215,7 @@ export function isSameReport(a: StateReport, b: StateReport): boolean {
   );
 }
 
-export function isSameDownload(a: Download, b: Download): boolean {
+export function isSameDownload(a: PendingDownload, b: PendingDownload): boolean {
   return (
     a.pulling === b.pulling &&
     a.fetching?.path === b.fetching?.path &&

@@ -3,7 +3,7 @@ import {
   optionValues,
   parseUnitFile,
   expandSpecifiers,
-  joinedUnits,
+  joinedPodAndNetworkUnits,
   parseUnitName,
   quadletUnitName,
 } from '@muster/core';
@@ -30,7 +30,7 @@ export function readHealingOptions(text: string): HealingOptions {
   return {
     restartsAlways: lastOption(file, 'Service', 'Restart') === 'always' && !mayStayDown,
     boundTo: [
-      ...joinedUnits(file),
+      ...joinedPodAndNetworkUnits(file),
       ...namesIn(file, ['BindsTo', 'Requires', 'Requisite', 'PartOf']),
       // When a slice is stopped, all units in it are stopped.
       ...(slice === null ? [] : [slice]),
@@ -46,7 +46,10 @@ export function readDependencies(
 ): { needed: string[]; wanted: string[] } {
   const file = parseUnitFile(text);
   const { stem, type } = parseUnitName(unit);
-  const needed = [...joinedUnits(file), ...namesIn(file, ['BindsTo', 'Requires', 'Requisite'])];
+  const needed = [
+    ...joinedPodAndNetworkUnits(file),
+    ...namesIn(file, ['BindsTo', 'Requires', 'Requisite']),
+  ];
   if (['timer', 'path', 'socket'].includes(type)) {
     needed.push(
       lastOption(file, 'Timer', 'Unit') ??

@@ -4,10 +4,10 @@ import type {
   JobEnd,
   LoadedUnit,
   Revision,
-  RunMark,
+  JobRunMark,
   UnitCheckpoint,
 } from '@muster/core';
-import type { Kept } from '@muster/core/recovery';
+import type { KeptUnitInfo } from '@muster/core/recovery';
 
 export type JobType = JobEnd['type'];
 
@@ -23,13 +23,13 @@ export interface UnitInput {
   /** Null if systemd has not loaded the unit. */
   readonly loaded: LoadedUnit | null;
   /** The mark of a `Once=yes` job, read after `loaded`. Null if the job has none. */
-  readonly mark?: RunMark | null;
+  readonly mark?: JobRunMark | null;
   /** The id of the current run. It is read only if a restart is pending or `isHealthRestartDue`. */
   readonly invocationId?: string | null;
   /** The hashes of older unit files that differ from the assigned one without needing a restart. */
   readonly equivalentHashes?: readonly string[];
   /** The unit is from before a restore, and the agent leaves it alone. See kept.ts. */
-  readonly kept?: Kept;
+  readonly kept?: KeptUnitInfo;
   /** The rewritten checkpoint for a unit from before a restore that need not be kept any longer. */
   readonly adopted?: UnitCheckpoint;
 }
@@ -88,7 +88,7 @@ export interface UnitTask {
   /** The unit was stopped because the lease was lost, and has been assigned a new file since. */
   readonly wasFenced?: true;
   /** The mark to give a job with `Once=yes` before any job is requested. null removes it. */
-  readonly mark?: RunMark | null | undefined;
+  readonly mark?: JobRunMark | null | undefined;
   /** The task waits until the leader has decided whether the job runs. So do units that need it. */
   readonly awaitsLeader?: true;
   /** The mod revision of the assignment that caused the task, or 0 if there is none. */

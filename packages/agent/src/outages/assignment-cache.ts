@@ -10,12 +10,12 @@ import type {
   AgentSnapshot,
   Revision,
 } from '@muster/core';
-import type { KeptFiles } from './kept-files.ts';
+import type { KeptUnitFileCollector } from './kept-files.ts';
 
 export interface AssignmentCacheOptions {
   readonly registry: AgentRegistry;
   readonly assignments: AssignmentStore;
-  readonly keptFiles?: Pick<KeptFiles, 'hasCollected' | 'onChange'>;
+  readonly keptFiles?: Pick<KeptUnitFileCollector, 'hasCollected' | 'onChange'>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -31,7 +31,7 @@ const resyncMs = 10 * 60_000;
  * etcd cannot be reached.
  *
  * The file stays as it is while etcd cannot be read or is not trusted, and while the machine is not
- * registered. After a restore it stays until the hold is over, and `KeptFiles` has read it.
+ * registered. After a restore it stays until the hold is over, and `KeptUnitFileCollector` has read it.
  */
 export class AssignmentCache {
   readonly #options: AssignmentCacheOptions;

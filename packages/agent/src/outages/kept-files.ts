@@ -2,7 +2,7 @@ import {
   hashUnitFile,
   Listeners,
   MusterError,
-  parseIfValid,
+  tryParseUnitFile,
   serializeUnitFile,
 } from '@muster/core';
 import type {
@@ -13,8 +13,8 @@ import type {
   UnitCheckpoint,
   Unsubscribe,
 } from '@muster/core';
-import type { UnitHost } from '@muster/core/files';
-import { keptExcerpt } from '@muster/core/recovery';
+import type { TreeMountHost } from '@muster/core/files';
+import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
 import { isFromBeforeRestore, lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader } from '../decide/unit-task.ts';
@@ -30,7 +30,7 @@ export interface KeptFilesOptions {
  * Collects the files of the units that this machine had before it accepted a restored store, and
  * saves them. That store may lack them, and `AssignmentCache` is about to replace its own copies.
  */
-export class KeptFiles {
+export class KeptUnitFileCollector {
   readonly #options: KeptFilesOptions;
   readonly #listeners = new Listeners();
   /** The collected files, by hash. A file that was found nowhere has no entry. */
@@ -84,7 +84,7 @@ export class KeptFiles {
   async collect(
     snapshot: AgentSnapshot,
     checkpoints: () => readonly UnitCheckpoint[],
-    host?: Pick<UnitHost, 'writtenText'>,
+    host?: Pick<TreeMountHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
       const earlier = checkpoints().filter((checkpoint) =>
@@ -99,7 +99,7 @@ export class KeptFiles {
 
   async #read(
     checkpoints: readonly UnitCheckpoint[],
-    host: Pick<UnitHost, 'writtenText'> | undefined,
+    host: Pick<TreeMountHost, 'writtenText'> | undefined,
   ): Promise<void> {
     const { registry, store, assignments, log } = this.#options;
     const stored = await store.load().catch((err: unknown) => {
@@ -122,7 +122,7 @@ export class KeptFiles {
         log.warn({ unit }, 'the stored text of a unit from before the restore is not known here');
         continue;
       }
-      this.#files.set(hash, { text, excerpt: keptExcerpt(text) });
+      this.#files.set(hash, { text, excerpt: keptUnitFileExcerpt(text) });
       if (saved.get(unit)?.hash !== hash) this.#unsaved = saved.set(unit, { hash, text });
     }
   }
@@ -140,6 +140,6 @@ export class KeptFiles {
 
 /** Returns the file on disk if it has this hash, which an adapted or generated file does not. */
 function asStored(written: string | null | undefined, hash: string): string | null {
-  const file = parseIfValid(written);
+  const file = tryParseUnitFile(written);
   return file !== null && hashUnitFile(file) === hash ? serializeUnitFile(file) : null;
 }

@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
-import { untilUnitsEnded } from './machine-shutdown.ts';
+import { waitForUnitsAtShutdown } from './machine-shutdown.ts';
 
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const text = '[Service]\nExecStart=/bin/sleep infinity\n';
@@ -18,7 +18,7 @@ async function setUp() {
   const seen = { end: null as string | null, waited: [] as string[] };
   const begin = () => {
     const onWait = (units: readonly string[]) => void seen.waited.push(units.join(' '));
-    void untilUnitsEnded({ systemd, clock, log, onWait }).then((end) => (seen.end = end));
+    void waitForUnitsAtShutdown({ systemd, clock, log, onWait }).then((end) => (seen.end = end));
   };
   return { clock, systemd, seen, begin };
 }

@@ -14,7 +14,7 @@ export interface MachineShutdownOptions {
  * - `cancelled`: the machine does not shut down after all.
  * - `unknown`: systemd does not answer, or the units do not end.
  */
-export type ShutdownEnd = 'ended' | 'cancelled' | 'unknown';
+export type ShutdownWaitResult = 'ended' | 'cancelled' | 'unknown';
 
 const pollMs = 200;
 /** The wait ends if systemd is silent for this long. A call can take 5 s, plus a reconnect. */
@@ -31,7 +31,9 @@ const stuckMs = 100_000;
  * systemd stops most of them. This function stops the rest: units with `DefaultDependencies=no`,
  * and units that systemd would stop only after musterd.
  */
-export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<ShutdownEnd> {
+export async function waitForUnitsAtShutdown(
+  options: MachineShutdownOptions,
+): Promise<ShutdownWaitResult> {
   const { systemd, clock, log, onWait } = options;
   const never = new AbortController().signal;
   let ownUnits: ReadonlySet<string> | null = null;

@@ -4,7 +4,7 @@ import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
 import { planUnit } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';
-import { OfflineStart, offlineStartBarrier, OutageTimer, planOffline } from './offline-start.ts';
+import { OfflineStart, offlineStartBlocker, OutageTimer, planOffline } from './offline-start.ts';
 
 const facts: MachineFacts = {
   bootId: 'b',
@@ -166,7 +166,7 @@ test('when etcd is back with the same assignment, there is nothing to do', () =>
 
 const lease = { leaseId: '1', bootId: 'b', token: 't' };
 
-test.each<[string, Parameters<typeof offlineStartBarrier>[0], RegExp]>([
+test.each<[string, Parameters<typeof offlineStartBlocker>[0], RegExp]>([
   ['a machine that never had a lease', { bootId: 'b', lease: null, refusedIn: null }, /it may/],
   [
     'a machine that had a lease in an earlier boot',
@@ -184,7 +184,7 @@ test.each<[string, Parameters<typeof offlineStartBarrier>[0], RegExp]>([
     /another/,
   ],
 ])('%s', (_, records, why) => {
-  expect(offlineStartBarrier(records) ?? 'it may').toMatch(why);
+  expect(offlineStartBlocker(records) ?? 'it may').toMatch(why);
 });
 
 describe('the outage timer', () => {

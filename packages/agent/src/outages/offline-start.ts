@@ -24,7 +24,7 @@ export interface OfflineStartOptions {
   readonly log: Log;
   /** `agent.offline`: how long etcd has to be silent first. Null disables offline starts. */
   readonly afterMs: number | null;
-  /** Why offline starts are forbidden in this boot, or null. See `offlineStartBarrier`. */
+  /** Why offline starts are forbidden in this boot, or null. See `offlineStartBlocker`. */
   readonly barrier: string | null;
 }
 
@@ -42,7 +42,7 @@ export interface BootRecords {
  * The lease is written to disk before it is used. Without a lease of this boot, the machine was
  * therefore not registered in it, and cannot have got new assignments.
  */
-export function offlineStartBarrier({ bootId, lease, refusedIn }: BootRecords): string | null {
+export function offlineStartBlocker({ bootId, lease, refusedIn }: BootRecords): string | null {
   if (refusedIn === bootId) return 'another machine with its id was seen alive';
   if (lease?.bootId === bootId) return 'it was registered in this boot, and its units run';
   return null;

@@ -1,4 +1,4 @@
-import { earlier, leaseDeadlines } from '@muster/core';
+import { earlierDeadlines, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
 import { isUnitStopping, isUp } from '../decide/is-up.ts';
 
@@ -36,7 +36,7 @@ export class SelfFencing {
     });
     registry.beforeLease(async (term) => {
       const deadlines = leaseDeadlines(term);
-      this.#deadlines = earlier(this.#deadlines ?? deadlines, deadlines);
+      this.#deadlines = earlierDeadlines(this.#deadlines ?? deadlines, deadlines);
       await systemd.shortenLease(deadlines);
       // Kill overdue units now: a new lease may arrive before `run` or systemd check the deadline.
       if (this.#timeLeft('killAt') <= 0) await this.#endUnits();

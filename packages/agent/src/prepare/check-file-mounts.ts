@@ -1,21 +1,21 @@
 import { InvalidInputError } from '@muster/core';
 import {
-  byPath,
+  indexEntriesByPath,
   hasSpecifier,
-  kindInTree,
-  layoutProblems,
-  lineAt,
+  entryKindInTree,
+  mountLayoutProblems,
+  optionLineAt,
   missingMountPoints,
-  mountAround,
+  enclosingMount,
   pathBelow,
-  resolveInTree,
+  resolvePathInTree,
 } from '@muster/core/files';
-import type { Entries, Manifest, UnitHost } from '@muster/core/files';
+import type { TreeEntriesByPath, Manifest, TreeMountHost } from '@muster/core/files';
 import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { PlacedUnit } from './placed-unit.ts';
 
 /** Returns the entries of a source's tree, indexed by path. */
-type EntryLookup = (place: string) => Entries;
+type EntryLookup = (place: string) => TreeEntriesByPath;
 
 /**
  * Checks a unit's `Files=` mounts before the old version is stopped. Throws a message for the user
@@ -25,18 +25,18 @@ type EntryLookup = (place: string) => Entries;
 export async function checkFileMounts(
   placed: PlacedUnit,
   manifests: ReadonlyMap<string, Manifest>,
-  host: UnitHost | undefined,
+  host: TreeMountHost | undefined,
 ): Promise<void> {
   const { file, layout } = placed;
   // Index trees lazily: one can have 200,000 entries, and most units need only its root.
-  const known = new Map<string, Entries>();
-  const entriesAt = (place: string): Entries => {
-    const entries = known.get(place) ?? byPath(manifests.get(place)?.entries ?? []);
+  const known = new Map<string, TreeEntriesByPath>();
+  const entriesAt = (place: string): TreeEntriesByPath => {
+    const entries = known.get(place) ?? indexEntriesByPath(manifests.get(place)?.entries ?? []);
     known.set(place, entries);
     return entries;
   };
   const problem =
-    layoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
+    mountLayoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
     hostPathProblems(placed, entriesAt)[0] ??
     mountPointProblems(placed, entriesAt)[0] ??
     (host && (await bindProblems(placed, entriesAt, host))[0]) ??
@@ -47,11 +47,11 @@ export async function checkFileMounts(
 function hostPathProblems({ file, layout }: PlacedUnit, entriesAt: EntryLookup): string[] {
   return layout.paths.flatMap((path) => {
     const { option, place, inside, index } = path;
-    const line = lineAt(file, index);
+    const line = optionLineAt(file, index);
     const entries = entriesAt(place);
-    if (resolveInTree(entries, '', inside.replaceAll('%%', '%')) === null)
+    if (resolvePathInTree(entries, '', inside.replaceAll('%%', '%')) === null)
       return `${line} follows a link out of ${place}: name what the link leads to`;
-    const kind = kindInTree(entries, path);
+    const kind = entryKindInTree(entries, path);
     // systemd can do without a credential that has a default.
     const mayLack = line.startsWith(`${option}=-`) || option.startsWith('LoadCredential');
     if (kind === null) {
@@ -82,18 +82,18 @@ function mountPointProblems({ layout, digests }: PlacedUnit, entriesAt: EntryLoo
 async function bindProblems(
   { layout }: PlacedUnit,
   entriesAt: EntryLookup,
-  host: UnitHost,
+  host: TreeMountHost,
 ): Promise<string[]> {
   const problems: string[] = [];
   for (const mount of layout.mounts) {
     const { line, target, what, from = '' } = mount;
-    const around = mountAround(layout, mount);
+    const around = enclosingMount(layout, mount);
     if (typeof what === 'object' || typeof around?.what !== 'object') continue;
     if (!from.startsWith('/') || hasSpecifier(from)) continue;
     const { place, inside } = around.what;
     const entries = entriesAt(place);
     const rest = (pathBelow(around.target, target) ?? '').replaceAll('%%', '%');
-    const point = resolveInTree(entries, inside, rest, around.target === '/') ?? '';
+    const point = resolvePathInTree(entries, inside, rest, around.target === '/') ?? '';
     const kind = entries.get(point)?.type;
     const found = await host.look(from.replaceAll('%%', '%'));
     if ((found !== 'file' && found !== 'folder') || kind === undefined || found === kind) continue;
@@ -107,7 +107,7 @@ async function bindProblems(
 async function destinationProblems(
   placed: PlacedUnit,
   manifests: ReadonlyMap<string, Manifest>,
-  host: UnitHost,
+  host: TreeMountHost,
 ): Promise<string[]> {
   const problems: string[] = [];
   for (const { destination, path } of mountDestinationsOnHost(placed)) {

@@ -1,11 +1,11 @@
 import { mayNameCredentials } from '@muster/core';
 import { credentialsNeededBy } from '../credentials/credential-controller.ts';
-import type { CredentialKeeper } from '../credentials/credential-controller.ts';
+import type { CredentialController } from '../credentials/credential-controller.ts';
 import { credentialsCreatedAtStart } from '../credentials/made-at-start.ts';
 import type { Provider } from './provider.ts';
 
 /** Installs the present values of the credentials that a unit names. */
-export function credentialProvider(controller: CredentialKeeper): Provider {
+export function credentialProvider(controller: CredentialController): Provider {
   return {
     controller,
     onChange: (listener) => controller.onChange(listener),

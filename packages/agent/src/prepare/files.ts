@@ -5,12 +5,12 @@ import {
   FilesUnavailableError,
   mayHaveTrees,
   needsHostsFile,
-  placesOfTrees,
+  treeDigestsBySource,
   treesNamedIn,
 } from '@muster/core/files';
-import type { Digest, Manifest, TreeSupply } from '@muster/core/files';
+import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { placeUnit } from './placed-unit.ts';
+import { resolveUnitFiles } from './placed-unit.ts';
 import type { PlacedUnit, UnitFilesOptions } from './placed-unit.ts';
 import type { PreparationAttempt, Provider } from './provider.ts';
 
@@ -27,7 +27,7 @@ export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock
     need: ({ unit }, { text, assignment }) => {
       if (treesNamedIn(text).length === 0) return null;
       return async (attempt) => {
-        const placed = placeUnit(unit, text, options);
+        const placed = resolveUnitFiles(unit, text, options);
         const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
         await checkFileMounts(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
@@ -57,7 +57,7 @@ export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock
 function writtenTrees(unit: string, { trees, unitHost }: UnitFilesOptions): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
   // Skip trees that the file names but does not mount: those of other architectures or an image.
-  return placesOfTrees(text).filter(
+  return treeDigestsBySource(text).filter(
     ([, digest]) =>
       trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
   );
@@ -94,7 +94,7 @@ async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<stri
 async function fetchEach(
   digests: ReadonlyMap<string, Digest>,
   { progress, signal }: PreparationAttempt,
-  { trees, clock }: { readonly trees: TreeSupply | undefined; readonly clock: Clock },
+  { trees, clock }: { readonly trees: TreeProvider | undefined; readonly clock: Clock },
 ): Promise<Map<string, Manifest>> {
   const manifests = new Map<string, Manifest>();
   let reportedAt = -Infinity;

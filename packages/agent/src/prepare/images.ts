@@ -1,9 +1,9 @@
 import { mayBeQuadlet, parseUnitFile, quadletTypeIn } from '@muster/core';
-import type { Containers } from '@muster/core';
+import type { ContainerRuntime } from '@muster/core';
 import type { Provider } from './provider.ts';
 
 /** Generates the service of a Quadlet file, and gets its images. */
-export function imageProvider(containers: Containers): Provider {
+export function imageProvider(containers: ContainerRuntime): Provider {
   return {
     mayBeNeeded: mayBeQuadlet,
     need: ({ unit, write }, { text }) => {

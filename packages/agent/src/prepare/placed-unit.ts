@@ -10,56 +10,62 @@ import {
 } from '@muster/core';
 import type { Prober, UnitFile } from '@muster/core';
 import {
-  boundSources,
+  sourcesWithDigests,
   FilesUnavailableError,
   hasSpecifier,
-  isSpoiledByName,
-  layoutOf,
-  mountAround,
+  unitNameMakesPathUnsafe,
+  mountLayoutOf,
+  enclosingMount,
   pathExpander,
-  placeFiles,
-  placeOf,
-  sourcesFor,
+  addTreeMounts,
+  fileSourceName,
+  sourcesForArchitecture,
   treesNamedIn,
 } from '@muster/core/files';
-import type { Digest, Layout, StoredImage, TreeSupply, UnitHost } from '@muster/core/files';
+import type {
+  Digest,
+  MountLayout,
+  ImageInTree,
+  TreeProvider,
+  TreeMountHost,
+} from '@muster/core/files';
 
 export interface UnitFilesOptions {
   /** Without a tree store, units with `Files=` are reported as failed and are not started. */
-  readonly trees?: TreeSupply | undefined;
+  readonly trees?: TreeProvider | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
-  readonly unitHost?: UnitHost | undefined;
+  readonly unitHost?: TreeMountHost | undefined;
 }
 
 /** A unit with `Files=`, with its paths resolved for this machine. */
 export interface PlacedUnit {
   /** The unit file as it is stored in etcd. */
   readonly file: UnitFile;
-  readonly layout: Layout;
-  /** The digest of each source's tree for this architecture, by the source's name (`placeOf`). */
+  readonly layout: MountLayout;
+  /** The digest of each source's tree for this architecture, by the source's name (`fileSourceName`). */
   readonly digests: ReadonlyMap<string, Digest>;
   /** The unit's text, rewritten to use the paths in the local file store. */
   readonly text: string;
-  readonly image: StoredImage | null;
+  readonly image: ImageInTree | null;
 }
 
 /** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
-export function placeUnit(
+export function resolveUnitFiles(
   unit: string,
   text: string,
   { trees, unitHost }: UnitFilesOptions,
 ): PlacedUnit {
   if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
-  const bound = boundSources(file);
+  const bound = sourcesWithDigests(file);
   if (bound === null)
     throw new InvalidInputError('its section [X-Files] does not fit its sources: submit it again');
-  const sources = sourcesFor(bound, trees.architecture);
+  const sources = sourcesForArchitecture(bound, trees.architecture);
   if (sources === null) throw new InvalidInputError(`it has no Files= for ${trees.architecture}`);
-  const digests = new Map(sources.map((source) => [placeOf(source), source.digest]));
-  const layout = layoutOf(file, pathExpander(unit, unitHost?.specifiers));
+  const digests = new Map(sources.map((source) => [fileSourceName(source), source.digest]));
+  const layout = mountLayoutOf(file, pathExpander(unit, unitHost?.specifiers));
   assertPlainName(unit, layout);
-  const placed = placeFiles(file, layout, {
+  const placed = addTreeMounts(file, layout, {
     unit,
     treeAt: (place) => {
       const digest = digests.get(place) ?? '';
@@ -81,7 +87,7 @@ export function mountDestinationsOnHost({
   if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
   return layout.mounts.flatMap((mount) => {
     const { destination, target } = mount;
-    const isOnHost = (mountAround(layout, mount)?.what ?? 'directory') === 'directory';
+    const isOnHost = (enclosingMount(layout, mount)?.what ?? 'directory') === 'directory';
     const expanded = layout.expand((last('RootDirectory') ?? '') + target);
     if (destination === undefined || !isOnHost || hasSpecifier(expanded)) return [];
     return { destination, path: expanded.replaceAll('%%', '%') };
@@ -95,7 +101,7 @@ export function mountedPaths(
   options: UnitFilesOptions,
 ): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
-    const placed = placeUnit(unit, text, options);
+    const placed = resolveUnitFiles(unit, text, options);
     const sources = placed.layout.mounts.flatMap(({ what }) => {
       if (typeof what !== 'object') return [];
       const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
@@ -109,9 +115,9 @@ export function mountedPaths(
 }
 
 /** Refuses a unit name that would corrupt a path, since specifiers are expanded without quoting. */
-function assertPlainName(unit: string, { mounts, paths }: Layout): void {
+function assertPlainName(unit: string, { mounts, paths }: MountLayout): void {
   const all = [...mounts.flatMap((each) => each.destination ?? []), ...paths.map((p) => p.path)];
-  const spoiled = all.find((path) => isSpoiledByName(path, unit));
+  const spoiled = all.find((path) => unitNameMakesPathUnsafe(path, unit));
   if (spoiled === undefined) return;
   throw new InvalidInputError(
     `its name puts "..", white space or punctuation into ${spoiled}: choose another name`,
@@ -140,7 +146,7 @@ export function withFileAwareProber<T extends UnitFilesOptions & { readonly prob
       let known = texts.get(signal);
       try {
         if (known?.stored !== stored)
-          known = { stored, placed: placeUnit(unit, stored, options).text };
+          known = { stored, placed: resolveUnitFiles(unit, stored, options).text };
       } catch (error) {
         return { type: 'void', reason: messageOf(error) };
       }

@@ -1,6 +1,6 @@
-import { getsNoFile, StoreUnavailableError } from '@muster/core';
+import { mustWithholdUnitFile, StoreUnavailableError } from '@muster/core';
 import type { Revision } from '@muster/core';
-import type { Download } from '@muster/core/files';
+import type { PendingDownload } from '@muster/core/files';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
 import { isUp } from '../decide/is-up.ts';
@@ -21,7 +21,7 @@ interface Preparation extends PreparationAttempt {
   readonly canceled: AbortController;
   /** `reported` means that the applier knows of the failure, and will retry after a backoff. */
   state: 'running' | 'ready' | 'failed' | 'reported';
-  download: Download | null;
+  download: PendingDownload | null;
   /** Why this attempt has failed or, while it runs, the one before it. */
   error: Error | null;
 }
@@ -48,7 +48,7 @@ export class Preparations {
   }
 
   /** Returns the image or the files that each unit is downloading. */
-  downloads(): ReadonlyMap<string, Download> {
+  downloads(): ReadonlyMap<string, PendingDownload> {
     return new Map(
       [...this.#all].flatMap(([unit, { download }]) =>
         download === null ? [] : [[unit, download]],
@@ -95,7 +95,7 @@ export class Preparations {
       const needs = this.#needsOf(task, text, { isRunning, assignment });
       if (text === undefined && needs.length === 0) return task;
       const fileless =
-        assignment !== null && getsNoFile(assignment)
+        assignment !== null && mustWithholdUnitFile(assignment)
           ? { ...task, write: null, reload: false }
           : null;
       if (needs.length === 0) return fileless ?? { text: text ?? '', ...task };

@@ -1,5 +1,5 @@
 import type { Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
-import type { Download } from '@muster/core/files';
+import type { PendingDownload } from '@muster/core/files';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */
@@ -39,7 +39,7 @@ export interface PreparationAttempt {
   /** Aborts when the unit no longer needs the result. */
   readonly signal: AbortSignal;
   /** Publishes the download that the unit waits for. */
-  readonly progress: (download: Download) => void;
+  readonly progress: (download: PendingDownload) => void;
   /** The unit file to write. It begins as the stored one. */
   text: string;
   /** The container image that the unit brings along in a tree, if any. */

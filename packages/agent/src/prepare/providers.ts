@@ -1,7 +1,7 @@
-import type { Clock, Containers } from '@muster/core';
-import type { CredentialKeeper } from '../credentials/credential-controller.ts';
+import type { Clock, ContainerRuntime } from '@muster/core';
+import type { CredentialController } from '../credentials/credential-controller.ts';
 import { confinementProvider } from './confinement.ts';
-import type { HostClash } from './confinement.ts';
+import type { HostConflictCheck } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
 import { fileProvider } from './files.ts';
 import { imageProvider } from './images.ts';
@@ -15,11 +15,11 @@ import type { TimerStampOptions } from './stamps.ts';
 export interface ProviderOptions extends UnitFilesOptions {
   readonly clock: Clock;
   /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
-  readonly hostClash?: HostClash | undefined;
+  readonly hostClash?: HostConflictCheck | undefined;
   /** Required if the agent can be assigned units from Quadlet files. */
-  readonly containers?: Containers | undefined;
+  readonly containers?: ContainerRuntime | undefined;
   /** Without this, finding credentials is left to systemd. */
-  readonly credentials?: CredentialKeeper | undefined;
+  readonly credentials?: CredentialController | undefined;
   /** Required if the agent can be assigned a unit with `Proxy=`. */
   readonly proxy?: LocalProxy | undefined;
 }

@@ -1,6 +1,6 @@
 import { isActive, sameTimer, waitsForRestart } from '@muster/core';
-import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
-import type { Download } from '@muster/core/files';
+import type { Clock, Log, StateReport, Systemd, UnitInvocation } from '@muster/core';
+import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { HealthEvents, UnitHealthMonitor } from '../checks/unit-health.ts';
 import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
@@ -26,7 +26,7 @@ export interface PassEvents extends HealthEvents {
   readonly isPartial: boolean;
   readonly problems: ReadonlyMap<string, AssignmentProblem>;
   /** The image or the files that each unit is downloading. */
-  readonly downloads: ReadonlyMap<string, Download>;
+  readonly downloads: ReadonlyMap<string, PendingDownload>;
   /** Units whose checkpoint could not be written, and why. */
   readonly unwritten: ReadonlyMap<string, string>;
   readonly awaited: ReadonlyMap<string, AwaitedJob>;
@@ -183,7 +183,7 @@ export class ObservedStates {
   async #runs(
     inputs: readonly UnitInput[],
     { ended, awaited, isBusy, isPartial }: PassEvents,
-  ): Promise<ReadonlyMap<string, UnitRun>> {
+  ): Promise<ReadonlyMap<string, UnitInvocation>> {
     const now = this.#options.clock.monotonic();
     const isQuiet = ended.size === 0 && awaited.size === 0;
     const looksAtAll = !isBusy && (isQuiet || now - this.#lookedAt >= lookEveryMs);
@@ -209,7 +209,11 @@ export class ObservedStates {
 
   async #countRestarts(
     inputs: readonly UnitInput[],
-    { runs, events, now }: { runs: ReadonlyMap<string, UnitRun>; events: PassEvents; now: number },
+    {
+      runs,
+      events,
+      now,
+    }: { runs: ReadonlyMap<string, UnitInvocation>; events: PassEvents; now: number },
   ): Promise<void> {
     const candidates = inputs.filter(({ unit, loaded }) => {
       if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;

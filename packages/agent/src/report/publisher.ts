@@ -1,6 +1,6 @@
 import { drainingSubState, isActive, withTimeout } from '@muster/core';
 import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
-import type { OwnAddresses } from '../act/own-addresses.ts';
+import type { LocalAddressWatcher } from '../act/own-addresses.ts';
 import type { UnitHealthMonitor } from '../checks/unit-health.ts';
 import { isSameReport } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
@@ -12,7 +12,7 @@ export interface PublisherOptions {
   readonly registry: AgentRegistry;
   readonly clock: Clock;
   readonly log: Log;
-  readonly addresses?: Pick<OwnAddresses, 'isListed'>;
+  readonly addresses?: Pick<LocalAddressWatcher, 'isListed'>;
 }
 
 /** A unit's state is not published while its job is younger than this, since most jobs end soon. */

@@ -1,5 +1,5 @@
-import type { AccessRegistry, Holder, MachineRole } from '@muster/core';
-import type { Applicant } from '@muster/protocol';
+import type { AccessRegistry, Identity, MachineRole } from '@muster/core';
+import type { JoiningMachine } from '@muster/protocol';
 import { serverUrl } from '@muster/trust';
 
 /** The services that the API needs in a cluster that `musterctl init` has made. */
@@ -35,14 +35,14 @@ export interface MachineHooks {
    * @returns the `details` of the answer
    */
   admit(
-    machine: Applicant & EtcdClient & { readonly details: Details },
+    machine: JoiningMachine & EtcdClient & { readonly details: Details },
     signal: AbortSignal,
   ): Promise<Details>;
   revoke(machine: EtcdClient, why: RevocationCause): Promise<void>;
 }
 
 /** Returns the API URLs of the servers, without those from before a restore, whose data differs. */
-export function serverUrls(holders: Iterable<Holder>, access: ClusterAccess): string[] {
+export function serverUrls(holders: Iterable<Identity>, access: ClusterAccess): string[] {
   const listed = access.listedServers?.() ?? null;
   const urls = [...holders].flatMap(({ name, role, address, revoked }) => {
     const isServer = role === 'server' && revoked === undefined && (listed?.includes(name) ?? true);

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { ConflictError, InvalidInputError } from '@muster/core';
-import type { Holder, Machine, Token } from '@muster/core';
+import type { Identity, Machine, JoinToken } from '@muster/core';
 import type { JoinRequest } from '@muster/protocol';
-import { assertSameRole, certificateLifeMs, rightsOf, tokenId } from '@muster/trust';
+import { assertSameRole, certificateLifeMs, roleAndProjectOf, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
 
@@ -12,7 +12,7 @@ export const maxClockSkewMs = 5 * 60_000;
  * Validates a join request, and returns the name for its certificate.
  * @throws {InvalidInputError | HttpError} if it does not match the token, or the clocks differ
  */
-export function validateJoinRequest(token: Token, request: JoinRequest, now: number): string {
+export function validateJoinRequest(token: JoinToken, request: JoinRequest, now: number): string {
   const { machine, time } = request;
   if (token.name !== null) {
     if (machine === undefined) return token.name;
@@ -35,10 +35,10 @@ export function validateJoinRequest(token: Token, request: JoinRequest, now: num
 
 interface JoinFacts {
   readonly name: string;
-  readonly token: Token;
+  readonly token: JoinToken;
   readonly machine: JoinRequest['machine'];
   readonly keyHash: string;
-  readonly before: Holder | null;
+  readonly before: Identity | null;
   /** The machine that is currently present with this id, if any. */
   readonly present: Machine | null;
   readonly origin: TimedOrigin;
@@ -48,7 +48,7 @@ interface JoinFacts {
  * Returns the identity record to store for a join.
  * @throws {ConflictError | HttpError}
  */
-export function decideJoin(facts: JoinFacts): Holder {
+export function decideJoin(facts: JoinFacts): Identity {
   const { name, token, machine, keyHash, before, origin } = facts;
   const { role } = token;
   // A person may log in from several computers. A machine has one key.
@@ -61,7 +61,7 @@ export function decideJoin(facts: JoinFacts): Holder {
   else if (!isSame) assertIdIsFree(facts);
   return {
     name,
-    ...rightsOf(token),
+    ...roleAndProjectOf(token),
     generation: isSame ? before.generation : nextGeneration(facts),
     keyHash,
     hostname: machine?.hostname ?? null,

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { hasPrefix, readMark } from '@muster/core/confinement';
+import { hasProjectPrefix, readConfinedMark } from '@muster/core/confinement';
 import { treesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpMs } from '../http/retry.ts';
@@ -26,7 +26,7 @@ export function isFileConfinedToProject(
   project: string,
   hash: string,
 ): boolean {
-  return readMark(files.get(hash) ?? '')?.project === project;
+  return readConfinedMark(files.get(hash) ?? '')?.project === project;
 }
 
 /**
@@ -38,7 +38,7 @@ export function projectOwnsUnitName(
   project: string,
   name: string,
 ): boolean {
-  if (!hasPrefix(project, name)) return false;
+  if (!hasProjectPrefix(project, name)) return false;
   const unit = snapshot.units.get(name);
   if (unit === undefined) return true;
   return unit.project?.name === project && isFileConfinedToProject(snapshot, project, unit.hash);

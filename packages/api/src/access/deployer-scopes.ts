@@ -1,6 +1,6 @@
 import { NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { isOwnName, prefixOf } from '@muster/core/confinement';
+import { isProjectOwnedName, projectPrefix } from '@muster/core/confinement';
 import { projectRequest } from '@muster/protocol/schemas/project-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { ApiContext } from '../http/context.ts';
@@ -153,9 +153,9 @@ function onlyStops(body: unknown): boolean {
 }
 
 function checkCredential({ project, params: { credential = '' } }: Asked): void {
-  if (isOwnName(project, credential)) return;
+  if (isProjectOwnedName(project, credential)) return;
   forbid(
-    `${quoted(credential)} is no credential of ${project}: begin the name with ${prefixOf(project)}, and use a-z, 0-9, "-" and "."`,
+    `${quoted(credential)} is no credential of ${project}: begin the name with ${projectPrefix(project)}, and use a-z, 0-9, "-" and "."`,
   );
 }
 

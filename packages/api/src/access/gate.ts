@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { StoreUnavailableError } from '@muster/core';
-import type { Clock, Holder, HolderView, Unsubscribe } from '@muster/core';
+import type { Clock, Identity, IdentityView, Unsubscribe } from '@muster/core';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { Caller, PeerCertificate } from '../http/caller.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -79,7 +79,7 @@ export class AccessGate {
   }
 
   /** Returns null if the cluster has no revocations, or if etcd is down and may be skipped. */
-  async #holders({ worksWithoutStore }: Permission): Promise<HolderView | null> {
+  async #holders({ worksWithoutStore }: Permission): Promise<IdentityView | null> {
     try {
       return (await this.#access?.registry.follow()) ?? null;
     } catch (error) {
@@ -88,7 +88,7 @@ export class AccessGate {
     }
   }
 
-  #problemOf({ name, generation, expiresAt }: PeerCertificate, view: HolderView): string | null {
+  #problemOf({ name, generation, expiresAt }: PeerCertificate, view: IdentityView): string | null {
     if (view.isRevoked(name, generation)) return 'is revoked';
     // TLS checks the expiry only at the start of a session.
     return expiresAt < this.#clock.now() ? 'has expired' : null;
@@ -102,7 +102,7 @@ export class AccessGate {
     this.#connections.set(socket, connection);
   }
 
-  #closeInvalid(view: HolderView): void {
+  #closeInvalid(view: IdentityView): void {
     for (const [socket, { certificate, change }] of this.#connections) {
       if (this.#problemOf(certificate, view) === null) continue;
       // A fully received write still gets its response, because it may be this very revocation.
@@ -125,9 +125,9 @@ function asDeployer(caller: Caller, project: string): Caller {
 /** Returns a certificate's record. One issued after a restored backup has none, and is refused. */
 async function recordOf(
   { name, generation }: PeerCertificate,
-  view: HolderView,
+  view: IdentityView,
   { registry }: ClusterAccess,
-): Promise<Holder | null> {
+): Promise<Identity | null> {
   const seen = view.holders().get(name);
   if (seen?.generation === generation) return seen;
   // The view may lag behind.

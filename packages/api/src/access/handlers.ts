@@ -1,8 +1,8 @@
 import { ConflictError, NotFoundError } from '@muster/core';
-import type { Holder } from '@muster/core';
-import type { HolderBody, NewTokenBody, TokenBody } from '@muster/protocol';
+import type { Identity } from '@muster/core';
+import type { IdentityBody, NewTokenBody, TokenBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/access-schemas';
-import { createToken, renderToken, rightsOf, tokenId } from '@muster/trust';
+import { createToken, renderToken, roleAndProjectOf, tokenId } from '@muster/trust';
 import type { TimedOrigin } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import { requestOrigin } from '../http/caller.ts';
@@ -100,7 +100,7 @@ async function postToken(
       `project ${project} has no limits, so it can have no deployer: run "musterctl limits set ${project}" first`,
     );
   }
-  const rights = rightsOf(request);
+  const rights = roleAndProjectOf(request);
   const valid = validSeconds === undefined ? {} : { validMs: validSeconds * 1000 };
   const servers = serverUrls(await access.registry.holders(), access);
   const token = await createToken(access.registry, { ...rights, name, origin, ...valid });
@@ -121,9 +121,16 @@ async function deleteToken(
   return renderToken(token);
 }
 
-function renderHolder(holder: Holder, now: number): HolderBody {
+function renderHolder(holder: Identity, now: number): IdentityBody {
   const { name, hostname, expiresAt, revoked } = holder;
   const byTime = expiresAt > now ? 'valid' : 'expired';
   const state = revoked === undefined ? byTime : 'revoked';
-  return { name, ...rightsOf(holder), hostname, state, expiresAt, revokedBy: revoked?.by ?? null };
+  return {
+    name,
+    ...roleAndProjectOf(holder),
+    hostname,
+    state,
+    expiresAt,
+    revokedBy: revoked?.by ?? null,
+  };
 }

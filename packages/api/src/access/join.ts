@@ -1,15 +1,15 @@
 import { ConflictError, isMachineRole } from '@muster/core';
-import type { Clock, Holder, Token, UnitRegistry } from '@muster/core';
+import type { Clock, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
-import type { Credentials, JoinRequest } from '@muster/protocol';
+import type { IssuedCertificates, JoinRequest } from '@muster/protocol';
 import { joinRequest } from '@muster/protocol/schemas/access-schemas';
 import {
   certificateLifeMs,
   etcdUserOf,
-  issue,
+  issueCertificates,
   readAuthorities,
   readSigningRequest,
-  rightsOf,
+  roleAndProjectOf,
   sha256,
   tokenId,
 } from '@muster/trust';
@@ -41,7 +41,7 @@ const bodyMs = 10_000;
 export async function handleJoin(
   exchange: HttpExchange,
   context: JoinContext,
-): Promise<Credentials> {
+): Promise<IssuedCertificates> {
   const { access, units, limits, clock } = context;
   const from = exchange.req.socket.remoteAddress ?? 'socket';
   // The body is read first, so that slow clients do not occupy the limited slots for joins.
@@ -55,7 +55,7 @@ export async function handleJoin(
     const { machine } = request;
     const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
     const facts = { name, token, machine, keyHash: sha256(publicKey), origin };
-    let details: Credentials['details'];
+    let details: IssuedCertificates['details'];
     const holder = await updateIdentityRecord(access.registry, name, async (before) => {
       // Check the token again: a revocation deletes tokens before it writes the record just read.
       await findToken(request.secret, from, context);
@@ -83,7 +83,7 @@ export async function handleCertificateRenewal(
   exchange: HttpExchange,
   access: ClusterAccess,
   origin: TimedOrigin,
-): Promise<Credentials> {
+): Promise<IssuedCertificates> {
   const { name, role, certificate } = exchange.caller;
   if (certificate === null) {
     throw new ConflictError('there is nothing to renew: this request came without a certificate');
@@ -130,7 +130,7 @@ async function findToken(
   secret: string,
   from: string,
   { access, limits, clock }: JoinContext,
-): Promise<Token> {
+): Promise<JoinToken> {
   const token = await access.registry.token(sha256(secret));
   if (token !== null && token.expiresAt > clock.now()) return token;
   limits.assertNotBlocked(from);
@@ -143,12 +143,12 @@ async function findToken(
 async function credentialsOf(
   { req }: HttpExchange,
   access: ClusterAccess,
-  { holder, ...request }: { holder: Holder; publicKey: Buffer; validAt: number },
-): Promise<Credentials> {
+  { holder, ...request }: { holder: Identity; publicKey: Buffer; validAt: number },
+): Promise<IssuedCertificates> {
   const servers = serverUrls(await access.registry.holders(), access);
-  const issued = await issue(await readAuthorities(access.registry), holder, request);
-  addAuditFields(req, { issued: { name: holder.name, ...rightsOf(holder) } });
-  return { ...issued, ...rightsOf(holder), servers };
+  const issued = await issueCertificates(await readAuthorities(access.registry), holder, request);
+  addAuditFields(req, { issued: { name: holder.name, ...roleAndProjectOf(holder) } });
+  return { ...issued, ...roleAndProjectOf(holder), servers };
 }
 
 const maxAtOnce = 10;

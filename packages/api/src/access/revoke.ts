@@ -1,5 +1,5 @@
 import { ConflictError, isMachineRole } from '@muster/core';
-import type { AccessRegistry, Holder, Origin } from '@muster/core';
+import type { AccessRegistry, Identity, Origin } from '@muster/core';
 import { etcdUserOf } from '@muster/trust';
 import { retryOnConflict } from '../http/retry.ts';
 import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
@@ -13,7 +13,7 @@ export async function revokeCertificates(
   access: Pick<ClusterAccess, 'registry' | 'hooks'>,
   name: string,
   { origin, why }: { readonly origin: Origin; readonly why: RevocationCause },
-): Promise<Holder | null> {
+): Promise<Identity | null> {
   const { registry } = access;
   const holder = await updateIdentityRecord(registry, name, async (before) => {
     for (const token of await registry.tokens()) {
@@ -27,7 +27,7 @@ export async function revokeCertificates(
 }
 
 export async function revokeEtcdAccess(
-  holder: Holder,
+  holder: Identity,
   { hooks }: Pick<ClusterAccess, 'hooks'>,
   why: RevocationCause,
 ): Promise<void> {
@@ -43,10 +43,10 @@ const maxAttempts = 20;
  * Updates an identity's record, and retries after a conflict.
  * @param change - returns its argument if there is nothing to write
  */
-export async function updateIdentityRecord<Result extends Holder | null>(
+export async function updateIdentityRecord<Result extends Identity | null>(
   registry: AccessRegistry,
   name: string,
-  change: (before: Holder | null) => Promise<Result>,
+  change: (before: Identity | null) => Promise<Result>,
 ): Promise<Result> {
   const result = await retryOnConflict(async () => {
     const before = await registry.holder(name);

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Explainer } from '@muster/core';
-import { countVotes, rebootsAsPlanned } from '@muster/core/recovery';
+import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import type { CausesBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
@@ -108,7 +108,7 @@ function renderCauses(
     revision: snapshot.revision,
     total: all.length,
     causes,
-    ...(survey && { votes: countVotes(survey) }),
+    ...(survey && { votes: quorumStatusOf(survey) }),
     ...silence,
   };
 }

@@ -1,4 +1,4 @@
-import type { SeenServer, ServerHealth } from '@muster/core/recovery';
+import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
 import type { CausesBody } from '@muster/protocol';
 import {
   healthOf,
@@ -15,7 +15,7 @@ const third = healthOf(3).machine;
 const dead = seenServer(3, silentMember, { health: null });
 const day = 86_400_000;
 let api: ApiFixture;
-let servers: SeenServer[];
+let servers: SurveyedServer[];
 let limits: number[];
 
 beforeEach(async () => {
@@ -31,13 +31,13 @@ beforeEach(async () => {
 afterEach(() => api.close());
 
 /** Reads the causes while two servers are well. The fixture checks the answer against its schema. */
-async function beside(server: SeenServer): Promise<CausesBody> {
+async function beside(server: SurveyedServer): Promise<CausesBody> {
   servers = [seenServer(1), seenServer(2), server];
   const path = `/v1/causes?afterRevision=${api.cluster.store.revision}`;
   return JSON.parse((await api.request('GET', path)).text);
 }
 
-const reporting = (more: Partial<ServerHealth>): SeenServer =>
+const reporting = (more: Partial<ServerHealth>): SurveyedServer =>
   seenServer(3, {}, { health: healthOf(3, more) });
 
 test('a dead server is a cause until it is back, although no record changes', async () => {
@@ -76,7 +76,7 @@ test.each([
   ]);
 });
 
-test.each<[string, SeenServer]>([
+test.each<[string, SurveyedServer]>([
   ['an older musterd without a presence', seenServer(3, {}, { health: null })],
   ['a server that needs no member', { ...reporting({ member: null }), member: null }],
   ['a server that joins', { ...dead, busy: 'joining' }],

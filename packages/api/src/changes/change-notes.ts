@@ -1,5 +1,11 @@
-import { nextAfterStop, templateOf } from '@muster/core';
-import type { Change, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
+import { instancesUnblockedByStop, templateOf } from '@muster/core';
+import type {
+  RollingChange,
+  ChangeFailure,
+  ClusterSnapshot,
+  Unit,
+  UnitRegistry,
+} from '@muster/core';
 import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
 import { viewCatchUpMs } from '../http/retry.ts';
 import { getsLastGoodFile, storedFailureOfUnitFile } from './failed-file.ts';
@@ -13,7 +19,7 @@ type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
  */
 export async function failedChangeNotes(
   registry: UnitRegistry,
-  changes: ReadonlyMap<string, Change>,
+  changes: ReadonlyMap<string, RollingChange>,
   units: readonly Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>[],
 ): Promise<ReadonlyMap<string, ChangeNote>> {
   const held = units.flatMap((unit) => {
@@ -44,7 +50,7 @@ export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBod
   return { revision: snapshot.revision, changes };
 }
 
-/** @param name - the template or unit under which the `Change` is stored */
+/** @param name - the template or unit under which the `RollingChange` is stored */
 function renderFailedChange(
   snapshot: ClusterSnapshot,
   name: string,
@@ -53,6 +59,6 @@ function renderFailedChange(
   const { unit, reason } = failure;
   const project = snapshot.units.get(unit)?.project?.name;
   const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
-  const next = (isLaunched ? nextAfterStop(snapshot, failure)?.[0] : null) ?? null;
+  const next = (isLaunched ? instancesUnblockedByStop(snapshot, failure)?.[0] : null) ?? null;
   return { name, unit, reason, next, ...(project === undefined ? {} : { project }) };
 }

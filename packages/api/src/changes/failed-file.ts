@@ -1,12 +1,12 @@
 import {
-  changeOf,
-  failureOfFile,
-  failureOfNewFile,
-  fileWithoutCopy,
-  heldFile,
-  holdingFailure,
+  rollingChangeOf,
+  changeFailureOfFile,
+  failureBlockingNewFile,
+  fileForUnplacedUnit,
+  fileDuringHaltedChange,
+  blockingFailure,
   knowsFeature,
-  storedFacts,
+  unitFactsIn,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
 import { holderAssignmentsOf } from '../render/current-state.ts';
@@ -15,16 +15,16 @@ type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 
 /**
  * Returns the stored failure that blocks the rollout of the unit's file, or null. Unlike
- * `holdingFailure`, it also covers a unit without `rolling`, and ignores a failed restart.
+ * `blockingFailure`, it also covers a unit without `rolling`, and ignores a failed restart.
  */
 export function storedFailureOfUnitFile(
   records: Pick<ClusterSnapshot, 'changes'>,
   unit: Wanted,
 ): ChangeFailure | null {
-  const own = holdingFailure(records, unit);
+  const own = blockingFailure(records, unit);
   if (own !== null && own.isRestart !== true) return own;
-  const change = changeOf(records, unit.name);
-  return change && failureOfFile(change, unit.hash);
+  const change = rollingChangeOf(records, unit.name);
+  return change && changeFailureOfFile(change, unit.hash);
 }
 
 /**
@@ -37,9 +37,13 @@ export function getsLastGoodFile(
   failure: ChangeFailure,
 ): boolean {
   const files = holderAssignmentsOf(snapshot, unit.name).map((stored) =>
-    heldFile(snapshot, { unit, failure }, { stored, present: stored.hash, isRestarted: true }),
+    fileDuringHaltedChange(
+      snapshot,
+      { unit, failure },
+      { stored, present: stored.hash, isRestarted: true },
+    ),
   );
-  if (files.length === 0) return fileWithoutCopy(snapshot, unit) !== unit.hash;
+  if (files.length === 0) return fileForUnplacedUnit(snapshot, unit) !== unit.hash;
   return files.some((hash) => hash !== unit.hash);
 }
 
@@ -50,12 +54,12 @@ export function unitsRolledBackByMove(
 ): { readonly getGoodFile?: readonly string[] } {
   const changes = (name: string): boolean => {
     const unit = snapshot.units.get(name);
-    const failure = unit && failureOfNewFile(snapshot, unit);
+    const failure = unit && failureBlockingNewFile(snapshot, unit);
     if (unit === undefined || failure == null) return false;
     if (holderAssignmentsOf(snapshot, name)[0]?.hash !== unit.hash) return false;
     const copy = { stored: undefined, present: unit.hash, isRestarted: false };
-    const { isGlobal } = storedFacts(snapshot, name, unit.hash);
-    return !isGlobal && heldFile(snapshot, { unit, failure }, copy) !== unit.hash;
+    const { isGlobal } = unitFactsIn(snapshot, name, unit.hash);
+    return !isGlobal && fileDuringHaltedChange(snapshot, { unit, failure }, copy) !== unit.hash;
   };
   if (snapshot.changes.size === 0 || !leaderSupportsChangeRecords(snapshot)) return {};
   const getGoodFile = [...names].filter(changes).sort();

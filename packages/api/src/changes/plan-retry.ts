@@ -1,16 +1,16 @@
 import {
-  changeOf,
-  countOnMachines,
-  groupNameOf,
-  hasCountersOf,
-  holdingFailure,
+  rollingChangeOf,
+  bumpMachineCounters,
+  templateOrName,
+  hasCurrentCounters,
+  blockingFailure,
   isRolledOut,
   isServing,
   NotFoundError,
   outcomeOf,
-  presentProgress,
+  reportedUnitProgress,
   rolloutScope,
-  storedFacts,
+  unitFactsIn,
   waitsForTurn,
   wantedRevision,
 } from '@muster/core';
@@ -50,14 +50,14 @@ export function planRetry(
   const units = members.filter(
     (unit) =>
       unit.desiredState === 'launched' &&
-      (unfinished.has(unit) || holdingFailure(snapshot, unit) !== null),
+      (unfinished.has(unit) || blockingFailure(snapshot, unit) !== null),
   );
   const names = new Set(members.map(({ name }) => name));
   const moves = snapshot.moves?.moves ?? [];
   const kept = moves.filter(
     (move) => move.isOver !== true || !move.units.some((name) => names.has(name)),
   );
-  const changes = new Set(members.flatMap(({ name }) => changeOf(snapshot, name) ?? []));
+  const changes = new Set(members.flatMap(({ name }) => rollingChangeOf(snapshot, name) ?? []));
   return {
     units: units.map(({ name }) => name).sort(),
     restarts: units.flatMap((unit) => restartOf(snapshot, unit, origin) ?? []),
@@ -66,7 +66,7 @@ export function planRetry(
       .filter(({ failures }) => failures.length > 0)
       .map(({ name, modRevision, ...change }) => {
         const crashes = units
-          .filter((unit) => groupNameOf(unit.name) === name)
+          .filter((unit) => templateOrName(unit.name) === name)
           .flatMap((unit) => [...(snapshot.states.get(unit.name)?.values() ?? [])])
           .flatMap(({ crash }) => crash?.invocationId ?? []);
         const forgiven = [...new Set([...change.forgiven, ...crashes])];
@@ -83,11 +83,11 @@ function scopeOf(
 ): { readonly members: readonly Unit[]; readonly unfinished: ReadonlySet<Unit> } {
   const all = [...snapshot.units.values()];
   if ('unit' in target) {
-    const members = all.filter(({ name }) => groupNameOf(name) === groupNameOf(target.unit));
-    const exists = members.some(({ name }) => [name, groupNameOf(name)].includes(target.unit));
+    const members = all.filter(({ name }) => templateOrName(name) === templateOrName(target.unit));
+    const exists = members.some(({ name }) => [name, templateOrName(name)].includes(target.unit));
     if (!exists) throw new NotFoundError(`unit "${target.unit}" does not exist`);
     const isOpen =
-      changeOf(snapshot, target.unit) !== null ||
+      rollingChangeOf(snapshot, target.unit) !== null ||
       members.some((unit) =>
         holderAssignmentsOf(snapshot, unit.name).some((copy) => waitsForTurn(unit, copy)),
       );
@@ -117,15 +117,15 @@ function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitW
     throw new HttpError(409, 'content-missing', message);
   }
   const kept = new Set(holders.map(({ machine }) => machine));
-  const counts = countOnMachines('restarts', unit, { machines, kept });
-  const rerun = storedFacts(snapshot, name, hash).isOnce ? { rerun: modRevision } : {};
+  const counts = bumpMachineCounters('restarts', unit, { machines, kept });
+  const rerun = unitFactsIn(snapshot, name, hash).isOnce ? { rerun: modRevision } : {};
   return { name, expect: modRevision, set: { ...unit, file, ...counts, ...rerun, origin } };
 }
 
 function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): boolean {
-  if (copy.hash !== unit.hash || !hasCountersOf(unit, copy)) return false;
-  const facts = storedFacts(snapshot, unit.name, unit.hash);
-  if (facts.isOnce) return presentProgress(snapshot, unit).state === 'failed';
+  if (copy.hash !== unit.hash || !hasCurrentCounters(unit, copy)) return false;
+  const facts = unitFactsIn(snapshot, unit.name, unit.hash);
+  if (facts.isOnce) return reportedUnitProgress(snapshot, unit).state === 'failed';
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
   if (!isStateForAssignment(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
@@ -133,9 +133,9 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   if (
     outcome === 'failed' &&
     state.check?.status === 'failing' &&
-    changeOf(snapshot, unit.name) !== null
+    rollingChangeOf(snapshot, unit.name) !== null
   ) {
-    const failure = holdingFailure(snapshot, unit);
+    const failure = blockingFailure(snapshot, unit);
     return failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
   }
   if (outcome === 'failed') return true;
@@ -146,6 +146,6 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 }
 
 function isFailedCopy(snapshot: ClusterSnapshot, unit: Unit, state: UnitState): boolean {
-  const failure = state.crash === undefined ? null : holdingFailure(snapshot, unit);
+  const failure = state.crash === undefined ? null : blockingFailure(snapshot, unit);
   return failure?.unit === unit.name && failure.machine === state.machine;
 }

@@ -1,5 +1,5 @@
 import { StoreUnavailableError } from '@muster/core';
-import { countVotes, lacksMajority, votesPhrase } from '@muster/core/recovery';
+import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
 import type { RebalancePlanBody, RebalanceStatusBody } from '@muster/protocol';
 import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { writeContextOf } from '../http/context.ts';
@@ -69,10 +69,10 @@ async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promis
   const failEarly = async (): Promise<unknown> => {
     await clock.sleep(quorumCheckDelayMs, over.signal);
     const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
-    const votes = survey && countVotes(survey);
+    const votes = survey && quorumStatusOf(survey);
     if (votes === null || !lacksMajority(votes)) return read;
     throw new StoreUnavailableError(
-      `${votesPhrase(votes)}; "musterctl servers" shows which are down`,
+      `${describeQuorum(votes)}; "musterctl servers" shows which are down`,
     );
   };
   await Promise.race([read, failEarly()]);

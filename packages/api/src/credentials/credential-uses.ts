@@ -4,10 +4,10 @@ import {
   isServing,
   loadedCredentials,
   maxCredentialBytes,
-  olderMachines,
-  parseIfValid,
-  some,
-  storedFacts,
+  machinesTooOldFor,
+  tryParseUnitFile,
+  shortList,
+  unitFactsIn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, UnitFacts } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
@@ -17,7 +17,7 @@ export function copiesUsingCredential(snapshot: ClusterSnapshot, credential: str
   return [...snapshot.assignments.values()]
     .flatMap((copies) => [...copies.values()])
     .filter((copy) =>
-      storedFacts(snapshot, copy.unit, copy.hash).credentials.some(
+      unitFactsIn(snapshot, copy.unit, copy.hash).credentials.some(
         ({ name }) => name === credential,
       ),
     );
@@ -29,12 +29,12 @@ export function canTrialNewCredential(snapshot: ClusterSnapshot, credential: str
     ({ unit, hash, machine, desiredState }) =>
       desiredState === 'launched' &&
       snapshot.machines.has(machine) &&
-      storedFacts(snapshot, unit, hash).requirements.check !== null,
+      unitFactsIn(snapshot, unit, hash).requirements.check !== null,
   );
   return (
     checked.length > 0 &&
     checked.every(({ unit, machine }) => isServing(snapshot.states.get(unit)?.get(machine))) &&
-    olderMachines(snapshot, 'trials').length === 0
+    machinesTooOldFor(snapshot, 'trials').length === 0
   );
 }
 
@@ -50,7 +50,7 @@ export function mayFetchCredential(
       : credentials.some(({ name }) => name === credential);
   for (const copies of snapshot.assignments.values()) {
     const copy = copies.get(machine);
-    if (copy !== undefined && needs(storedFacts(snapshot, copy.unit, copy.hash))) return true;
+    if (copy !== undefined && needs(unitFactsIn(snapshot, copy.unit, copy.hash))) return true;
   }
   return false;
 }
@@ -61,7 +61,7 @@ export function unitsByCredential(
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const users = new Map<string, Set<string>>();
   const add = (file: Pick<Assignment, 'unit' | 'hash'>): void => {
-    for (const { name } of storedFacts(snapshot, file.unit, file.hash).credentials) {
+    for (const { name } of unitFactsIn(snapshot, file.unit, file.hash).credentials) {
       users.set(name, (users.get(name) ?? new Set<string>()).add(file.unit));
     }
   };
@@ -98,7 +98,7 @@ export function credentialSizeWarnings(
   const stored = [...snapshot.units.values()].map(({ name, hash }) => ({ unit: name, hash }));
   const warnings = [...stored, ...copiesUsingCredential(snapshot, credential)].flatMap(
     ({ unit, hash }) => {
-      const named = storedFacts(snapshot, unit, hash).credentials;
+      const named = unitFactsIn(snapshot, unit, hash).credentials;
       if (!named.some(({ name }) => name === credential)) return [];
       const excess = excessOf(unit, snapshot.files.get(hash), sizeOf);
       return excess === null ? [] : `${unit} cannot start: ${excess}`;
@@ -113,12 +113,12 @@ function excessOf(
   text: string | undefined,
   sizeOf: (name: string) => number | undefined,
 ): string | null {
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   const loaded = [...(file === null ? [] : loadedCredentials(file, unit))].filter(
     ([, name]) => sizeOf(name) !== undefined,
   );
   const bytes = loaded.reduce((sum, [id, name]) => sum + id.length + (sizeOf(name) ?? 0), 0);
   if (bytes <= maxCredentialBytes) return null;
-  const names = some([...new Set(loaded.map(([, name]) => name))].sort());
+  const names = shortList([...new Set(loaded.map(([, name]) => name))].sort());
   return `its credentials (${names}) have ${bytes} bytes with their names, and systemd loads at most ${maxCredentialBytes} for a unit; let it read a large one from /run/credstore/NAME instead`;
 }

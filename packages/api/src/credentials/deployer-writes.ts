@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { hasPrefix } from '@muster/core/confinement';
+import { hasProjectPrefix } from '@muster/core/confinement';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 import type { WriteBudget } from '../http/exchange.ts';
@@ -58,7 +58,7 @@ export function assertCredentialUsedOnlyByProject(
 
 function isFull({ credentials }: ClusterSnapshot, project: string, wanted: string): boolean {
   const others = [...credentials.keys()].filter(
-    (name) => name !== wanted && hasPrefix(project, name),
+    (name) => name !== wanted && hasProjectPrefix(project, name),
   );
   return others.length >= maxCredentials;
 }

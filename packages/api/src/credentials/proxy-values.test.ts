@@ -3,7 +3,7 @@ import { createApiClient } from '@muster/client';
 import { recordVersion } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey } from '@muster/trust';
-import { createAuthority, sign } from '../../../trust/src/x509.ts';
+import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { proxyFile } from '../testing/routed-files.ts';
@@ -28,7 +28,7 @@ function issue(forKey: string, more: Partial<CertificateContent> = {}): Promise<
     dnsNames: ['Shop.test', '*.shop.test'],
     addresses: ['10.0.0.1'],
   };
-  return sign(authority, { ...names, generation: 1, publicKey, from, until, ...more });
+  return signCertificate(authority, { ...names, generation: 1, publicKey, from, until, ...more });
 }
 
 async function withRsa(modulusLength: number): Promise<string> {

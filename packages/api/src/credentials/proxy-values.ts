@@ -1,11 +1,11 @@
 import { InvalidInputError } from '@muster/core';
 import type { CredentialWrite } from '@muster/core';
-import { proxyCredentials, routeHostProblem } from '@muster/core/routes';
+import { proxyCredentialPrefixes, routeHostProblem } from '@muster/core/routes';
 import { parseUserCertificate } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;
 
-const { issued, own, directives } = proxyCredentials;
+const { issued, own, directives } = proxyCredentialPrefixes;
 
 /**
  * Validates and normalises a value for a credential of the proxy. Other values pass unchanged.

@@ -1,17 +1,17 @@
 import {
   activityOf,
-  checkNote,
+  healthCheckNote,
   conditionOf,
-  failedChangePhrase,
-  failureOf,
-  failureStatus,
+  describeFailedOutcome,
+  unitFailureReason,
+  failureStatusText,
   isActive,
   isDown,
   isHolder,
   isServing,
   outcomeOf,
-  restartRevisionFor,
-  storedFacts,
+  credentialRestartRevision,
+  unitFactsIn,
 } from '@muster/core';
 import type {
   Assignment,
@@ -55,8 +55,8 @@ export function renderCredentialRestarts(
     .filter(isHolder)
     .sort((a, b) => ((a.unit === b.unit ? a.machine < b.machine : a.unit < b.unit) ? -1 : 1));
   const isDue = ({ unit, hash, credentialRevision = 0 }: Assignment): boolean => {
-    const named = storedFacts(snapshot, unit, hash).credentials.find((each) => each.name === name);
-    return credentialRevision < restartRevisionFor(credential, named?.isImported);
+    const named = unitFactsIn(snapshot, unit, hash).credentials.find((each) => each.name === name);
+    return credentialRevision < credentialRestartRevision(credential, named?.isImported);
   };
   const due = [...new Set(holders.filter(isDue).map(({ unit }) => unit))];
   const turns = due.length === 0 ? null : explainer.waiting(snapshot, due);
@@ -70,7 +70,7 @@ export function renderCredentialRestarts(
   };
   const copies = holders.map((copy) => {
     const { unit, machine, hash } = copy;
-    const { availability, check, replacement } = storedFacts(snapshot, unit, hash).requirements;
+    const { availability, check, replacement } = unitFactsIn(snapshot, unit, hash).requirements;
     const progress = progressOf(copy);
     const mayRollBack = credential.isOnTrial && check !== null && !replacement.refusesRollback;
     const state = mayRollBack && progress.state === 'failed' ? 'restarting' : progress.state;
@@ -94,7 +94,7 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
   const details = state.problemDetails;
   if (details?.code === 'credential-not-set')
     return { state: details.credential === credential ? 'restarting' : 'skipped', reason: problem };
-  const failure = failureAfterRestart(copy, state, storedFacts(snapshot, copy.unit, copy.hash));
+  const failure = failureAfterRestart(copy, state, unitFactsIn(snapshot, copy.unit, copy.hash));
   if (failure !== null)
     return { state: copy.desiredState === 'launched' ? 'failed' : 'skipped', reason: failure };
   if (isDown(state)) return { state: 'skipped', reason: 'it does not run' };
@@ -104,10 +104,10 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
 /** Returns why the restart failed, or null. One crash counts, because the value is new. */
 function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFacts): string | null {
   if (activityOf(state) === 'restarting')
-    return `it ended (${failureStatus(state) ?? state.subState})`;
-  if (conditionOf(state, copy.desiredState) === 'failed') return failureOf(state);
-  if (state.check?.status === 'failing' && !isServing(state)) return checkNote(state);
+    return `it ended (${failureStatusText(state) ?? state.subState})`;
+  if (conditionOf(state, copy.desiredState) === 'failed') return unitFailureReason(state);
+  if (state.check?.status === 'failing' && !isServing(state)) return healthCheckNote(state);
   // A unit that flapped with the old value is reported as flapping for some more minutes.
   if (isActive(state)) return null;
-  return outcomeOf(state, copy, facts) === 'failed' ? failedChangePhrase(state) : null;
+  return outcomeOf(state, copy, facts) === 'failed' ? describeFailedOutcome(state) : null;
 }

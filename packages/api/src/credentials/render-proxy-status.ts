@@ -1,6 +1,6 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { ClusterSnapshot, Credential, Revision } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import { isRestorePending } from '@muster/core/recovery';
 import { certificateFinder, findProxy } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import type { RestartsBody } from '@muster/protocol';
@@ -20,7 +20,7 @@ export function renderProxyCredentialStatus(
 ): Loading {
   const valueRevision = credential.modRevision;
   const unused = (reason: string): Loading => ({ valueRevision, unused: reason, machines: [] });
-  if (isHeld(snapshot.restore)) return unused('the cluster is on hold after a restore');
+  if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
   const proxy = findProxy(snapshot);
   if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
   if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
@@ -51,7 +51,8 @@ function hostsThatUse(
   }
   const alone = certificateFinder(new Map([[name, credential]]), now);
   const covered = served.filter(({ host }) => alone(host) !== null);
-  if (covered[0] === undefined) return `no route has one of its hosts (${some(certificate.hosts)})`;
+  if (covered[0] === undefined)
+    return `no route has one of its hosts (${shortList(certificate.hosts)})`;
   const chosen = certificateFinder(snapshot.credentials, now);
   const hosts = covered.filter(({ host }) => chosen(host)?.name === name);
   const { host } = covered[0];

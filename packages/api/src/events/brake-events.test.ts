@@ -1,4 +1,4 @@
-import type { Brake, Loss, RecordChange } from '@muster/core';
+import type { Brake, MachineLoss, RecordChange } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 import { deriveEvents } from './derive-events.ts';
 
@@ -8,14 +8,14 @@ const m2 = `5678abcd${'2'.repeat(24)}`;
 const brake = (change: Partial<Brake> = {}): Brake => {
   return { isOn: true, machines: [m1], reason: 'so', at: 5, modRevision: 9, ...change };
 };
-const loss = (change: Partial<Loss> = {}): Loss => {
+const loss = (change: Partial<MachineLoss> = {}): MachineLoss => {
   const origin = { by: 'kim@box', at: 6 };
   return { machine: m1, isForgotten: false, origin, modRevision: 9, ...change };
 };
 const ofBrake = (before: Brake | null, after: Brake | null): RecordChange => {
   return { index: 0, type: 'brake', before, after };
 };
-const ofLoss = (before: Loss | null, after: Loss | null): RecordChange => {
+const ofLoss = (before: MachineLoss | null, after: MachineLoss | null): RecordChange => {
   return { index: 0, type: 'loss', machine: m1, before, after };
 };
 

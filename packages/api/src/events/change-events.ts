@@ -1,4 +1,4 @@
-import { changeFailurePhrase, rollbackPhrase } from '@muster/core';
+import { describeChangeFailure, describeRollback } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
 import { shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
@@ -22,9 +22,9 @@ export function rollingChangeEvent({
   };
   for (const failure of now) {
     const known = then.find(({ id }) => id === failure.id);
-    const back = rollbackPhrase(failure.rolledBack.slice(known?.rolledBack.length ?? 0));
+    const back = describeRollback(failure.rolledBack.slice(known?.rolledBack.length ?? 0));
     if (known === undefined) {
-      const why = changeFailurePhrase({ ...failure, machine: shortMachineId(failure.machine) });
+      const why = describeChangeFailure({ ...failure, machine: shortMachineId(failure.machine) });
       return event(
         'change-failed',
         failure,

@@ -2,7 +2,7 @@ import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent, MachineFacts } from '@muster/protocol';
-import { rolePhrase } from '@muster/trust';
+import { describeRole } from '@muster/trust';
 import { emptyEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
@@ -153,7 +153,7 @@ export function certificateEvent({ after }: RecordChangeOf<'holder'>): EventCont
   const { by, at: time = null } = revoked ?? after.origin;
   const machine = hostname === null ? null : name;
   const common = { time, unit: null, machine, by, reason: null, details: { name, role, token } };
-  const holder = `${hostname ?? name} (${rolePhrase(after)})`;
+  const holder = `${hostname ?? name} (${describeRole(after)})`;
   if (revoked !== undefined) {
     const text = `${by} has revoked the certificates of ${holder}`;
     return { ...common, type: 'certificate-revoked', text };

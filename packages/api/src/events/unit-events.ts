@@ -1,10 +1,10 @@
 import {
   activityOf,
-  checkNote,
-  crashNote,
-  failureStatus,
-  flapsPhrase,
-  printable,
+  healthCheckNote,
+  describeCrash,
+  failureStatusText,
+  describeFlapping,
+  escapeControls,
 } from '@muster/core';
 import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
 import { recordTransition, shortHash, shortMachineId } from '@muster/protocol';
@@ -184,7 +184,7 @@ export function unitStateEvent(
   }
   const [was, is] = [before?.check?.status, after.check?.status];
   if (is === 'failing' && was !== is) {
-    const reason = checkNote(after);
+    const reason = healthCheckNote(after);
     return { ...common, type: 'unit-unhealthy', time: null, reason, text: `${place}: ${reason}` };
   }
   if (before !== null && !isUnitChange(before, after)) {
@@ -195,9 +195,9 @@ export function unitStateEvent(
   const crash = details.changed.includes('crash') ? after.crash : undefined;
   const reason =
     after.problem ??
-    failureStatus(after) ??
-    flapsPhrase(after) ??
-    (crash === undefined ? checkNote(after) : crashNote(unit, crash));
+    failureStatusText(after) ??
+    describeFlapping(after) ??
+    (crash === undefined ? healthCheckNote(after) : describeCrash(unit, crash));
   const hasBegun = before === null || before.since !== after.since;
   const text = withReason(`${place}: ${describeStateChange(before, after)}`, reason);
   return { ...common, time: hasBegun ? after.since : null, reason, text };
@@ -228,7 +228,7 @@ function isUnitChange(before: UnitState, after: UnitState): boolean {
     describeState(before) !== describeState(after) ||
     before.problem !== after.problem ||
     before.hash !== after.hash ||
-    failureStatus(before) !== failureStatus(after) ||
+    failureStatusText(before) !== failureStatusText(after) ||
     (before.flapping === undefined) !== (after.flapping === undefined) ||
     ranAgain(before, after)
   );
@@ -268,7 +268,7 @@ export function runEvent(entries: readonly AuditEntry[]): EventContent | null {
   if (run === undefined) return null;
   const { id, unit, machine, program } = run;
   const { by, at: time = null } = run.origin;
-  const text = `${by} runs ${program === null ? unit : `${printable(program)} in a copy of ${unit}`}`;
+  const text = `${by} runs ${program === null ? unit : `${escapeControls(program)} in a copy of ${unit}`}`;
   return {
     type: 'run-begun',
     time,

@@ -1,14 +1,14 @@
-import { checkUnitFile, factsOf, parseIfValid } from '@muster/core';
+import { checkUnitFile, factsOf, tryParseUnitFile } from '@muster/core';
 import type { ClusterSnapshot, UnitFile, UnitRegistry, UnitWrite } from '@muster/core';
 import {
-  boundSources,
-  checkFiles,
+  sourcesWithDigests,
+  checkFilesOption,
   filesSection,
   hostPaths,
-  lineAt,
+  optionLineAt,
   mayHaveTrees,
-  placeOf,
-  readSources,
+  fileSourceName,
+  readFileSources,
 } from '@muster/core/files';
 import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoUnitProblems, unitProblem } from '../http/http-error.ts';
@@ -37,7 +37,7 @@ export function checkUnitFileLeniently(
   const check = checkUnitFile(file, name);
   if (check.problems.length === 0) return check;
   if (file.options.some(({ section }) => section === filesSection)) return check;
-  const ofSources = checkFiles(file, name).problems;
+  const ofSources = checkFilesOption(file, name).problems;
   const problems = check.problems.filter((each) => !ofSources.includes(each));
   return { ...check, problems, warnings: [...check.warnings, ...ofSources] };
 }
@@ -78,7 +78,7 @@ export async function pinTrees(units: UnitRegistry, texts: readonly NewUnitFile[
       const digest = missing.find((each) => file.includes(each));
       if (digest === undefined) return [];
       const bound = factsOf(name, file).trees.find((each) => each.digest === digest);
-      const place = bound === undefined ? digest : placeOf(bound);
+      const place = bound === undefined ? digest : fileSourceName(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
       return unitProblem(name, 'tree-missing', reason, { status: 409 });
     }),
@@ -109,10 +109,12 @@ function unboundProblems(texts: readonly NewUnitFile[]): UnitProblem[] {
 
 function whyUnbound(name: string, text: string): string | null {
   // Most texts are plain services, and need not be parsed again.
-  const file = /^(?:Files=|\[(?:X-Files|Container|Pod)\]$)/m.test(text) ? parseIfValid(text) : null;
+  const file = /^(?:Files=|\[(?:X-Files|Container|Pod)\]$)/m.test(text)
+    ? tryParseUnitFile(text)
+    : null;
   if (file === null) return null;
   if (mayHaveTrees(text)) {
-    if (boundSources(file) !== null) return null;
+    if (sourcesWithDigests(file) !== null) return null;
     return `[${filesSection}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }
   // A relative path in [Service] is no source: older clients leave it to systemd.
@@ -122,8 +124,8 @@ function whyUnbound(name: string, text: string): string | null {
     file.options.some((option) => option.section === 'X-Fleet' && option.name === 'Files') ||
     hostPaths(file).some((path) => path.isRelative && counts(path));
   if (!asks) return null;
-  const [fault] = checkFiles(file, name).problems;
-  const source = readSources(file).sources.find(counts);
+  const [fault] = checkFilesOption(file, name).problems;
+  const source = readFileSources(file).sources.find(counts);
   if (fault !== undefined || source === undefined) return fault ?? null;
-  return `${lineAt(file, source.index)} needs files that were not sent: this client is too old for that, so use a musterctl of the cluster's version`;
+  return `${optionLineAt(file, source.index)} needs files that were not sent: this client is too old for that, so use a musterctl of the cluster's version`;
 }

@@ -16,8 +16,8 @@ import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
 import { tryMachinesInOrder } from './try-machines.ts';
 import type { TreeOperation } from './try-machines.ts';
-import { machinesWithTree, receiversOf } from './holders.ts';
-import { awaitKeepers, keepTree, noKeeperError } from './keep-tree.ts';
+import { machinesWithTree, rankKeepersForUpload } from './holders.ts';
+import { awaitKeepers, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
   renderProjectTrees,
@@ -85,7 +85,7 @@ async function putTree(request: TreeRequest): Promise<void> {
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
   const snapshot = request.isLocal ? null : await awaitKeepers(request);
-  const keepers = snapshot && receiversOf(snapshot, digest, self.machineId);
+  const keepers = snapshot && rankKeepersForUpload(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
   assertFits(length);
   const manifest = await readManifest(request, await transfer.take(length));
@@ -100,7 +100,8 @@ async function putTree(request: TreeRequest): Promise<void> {
     yield* transfer.rest();
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
-  const here = (store: TreeStore) => keepTree(request, store, { manifest, files, downloads });
+  const here = (store: TreeStore) =>
+    storeAndReplicateTree(request, store, { manifest, files, downloads });
   const question: TreeOperation<object> = {
     here,
     there: (client) => client.putTree(manifest, files, { downloads, signal }),
@@ -116,7 +117,7 @@ async function sendMissing(request: TreeRequest): Promise<void> {
   const { transfer, digest, signal, self, units } = request;
   const manifest = await readManifest(request, await transfer.takeUpTo(maxPackedManifestBytes + 1));
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
-  const keepers = receiversOf((await units.cluster()).snapshot(), digest, self.machineId);
+  const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
   if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
   const question: TreeOperation<Uint8Array> = {

@@ -44,7 +44,11 @@ export function machinesWithTree(snapshot: ClusterSnapshot, digest: Digest): Mac
  * Ranks the keepers as targets for an upload. The query for missing files uses the same order, so
  * that it reaches the same keeper as the upload.
  */
-export function receiversOf(snapshot: ClusterSnapshot, digest: Digest, self: string): Machine[] {
+export function rankKeepersForUpload(
+  snapshot: ClusterSnapshot,
+  digest: Digest,
+  self: string,
+): Machine[] {
   const rank = ({ id, awaySince, lacksRoomForTrees }: Machine): number =>
     (awaySince === null ? 0 : 8) +
     (machineHasTree(snapshot, id, digest) ? 0 : 4) +

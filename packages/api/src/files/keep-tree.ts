@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, Selection, TreeStore } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, FileSelection, TreeStore } from '@muster/core/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -35,7 +35,7 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
  * Adds a tree to this keeper's store, writes its record, and waits until it is replicated. Each
  * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
  */
-export async function keepTree(
+export async function storeAndReplicateTree(
   context: KeepTreeContext,
   store: TreeStore,
   upload: TreeUpload,
@@ -99,7 +99,7 @@ async function addTree(
   store: TreeStore,
   { manifest, files }: TreeUpload,
 ): Promise<void> {
-  const open = async (missing: Selection): Promise<FileStream> => {
+  const open = async (missing: FileSelection): Promise<FileStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
     const message = 'the keeper lacks more files than were sent: send them again';
     throw new HttpError(409, 'tree-missing', message);

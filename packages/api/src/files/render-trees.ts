@@ -1,4 +1,4 @@
-import { NotFoundError, storedFacts, templateOf } from '@muster/core';
+import { NotFoundError, unitFactsIn, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
@@ -53,7 +53,7 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   const note = (name: string, hash: string): void => {
     if (!hashes.has(hash)) return;
     const template = templateOf(name);
-    for (const { digest, destination, source } of storedFacts(snapshot, template ?? name, hash)
+    for (const { digest, destination, source } of unitFactsIn(snapshot, template ?? name, hash)
       .trees) {
       const use = { unit: template ?? name, destination: destination ?? source };
       const known = uses.get(digest) ?? new Map<string, Use>();

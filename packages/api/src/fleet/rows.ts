@@ -1,4 +1,4 @@
-import { factsOf, parseIfValid } from '@muster/core';
+import { factsOf, tryParseUnitFile } from '@muster/core';
 import type {
   ClusterSnapshot,
   DesiredState,
@@ -141,7 +141,7 @@ export function renderFleetRow(row: ListingRow): FleetUnit | FleetUnitState | Fl
  * global unit, because it has one on each machine.
  */
 export function renderFleetUnit({ unit, file, currentState, machine }: UnitRow): FleetUnit {
-  const options = parseIfValid(file)?.options ?? [];
+  const options = tryParseUnitFile(file)?.options ?? [];
   return {
     currentState,
     desiredState: unit.desiredState,

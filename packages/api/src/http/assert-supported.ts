@@ -1,4 +1,4 @@
-import { factsOf, olderMachines } from '@muster/core';
+import { factsOf, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
@@ -64,7 +64,7 @@ export async function assertOptionsSupported(
 
 /** Returns a message that names a musterd too old for the feature, or null if there is none. */
 export function olderVersionProblem(snapshot: ClusterSnapshot, feature: Feature): string | null {
-  const [id] = olderMachines(snapshot, feature);
+  const [id] = machinesTooOldFor(snapshot, feature);
   if (id === undefined) return null;
   const machine = snapshot.machines.get(id);
   const name = machine === undefined ? id : `${id} (${machine.hostname})`;

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { accessRoles, generationOf } from '@muster/core';
+import { accessRoles, generationFromSerial } from '@muster/core';
 import type { AccessRole, MachineRole, Origin } from '@muster/core';
 
 /** The sender of a request. */
@@ -88,7 +88,7 @@ function readCertificate(x509: X509Certificate): PeerCertificate {
   return {
     name: subject.find((part) => part.startsWith('CN='))?.slice(3) ?? 'unknown',
     roles: accessRoles.filter((role) => isOurs && subject.includes(`OU=${role}`)),
-    generation: generationOf(x509.serialNumber),
+    generation: generationFromSerial(x509.serialNumber),
     expiresAt: Date.parse(x509.validTo),
     x509,
   };

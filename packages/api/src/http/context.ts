@@ -1,23 +1,23 @@
 import type {
   Clock,
-  EtcdMembers,
+  EtcdMemberProber,
   Explainer,
-  Inspector,
+  UnitInspector,
   Machine,
   Origin,
-  Runner,
+  ExecRunner,
   UnitLinter,
   UnitRegistry,
-  UseSample,
+  UsageSample,
 } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
-import type { KeptFileStore, ServerSurvey, TurnPlan } from '@muster/core/recovery';
+import type { KeptFileStore, ServerSurvey, MaintenanceTurnPlan } from '@muster/core/recovery';
 import { requestOrigin } from './caller.ts';
 import type { HttpExchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
 
 /** Reports the health of the servers and of the members of etcd. */
-export interface ServerSource {
+export interface ServerHealthSource {
   /** True if muster runs etcd, and false if the operator does. */
   readonly isManaged: boolean;
   /**
@@ -34,22 +34,22 @@ export interface ServerSource {
 
 /** The maintenance of the etcd that muster runs. */
 interface EtcdMaintenance {
-  plan(): Promise<TurnPlan>;
+  plan(): Promise<MaintenanceTurnPlan>;
   /** Begins the next restart or defragmentation, even if units with `OnPartition=stop` stop. */
-  confirm(): Promise<TurnPlan>;
+  confirm(): Promise<MaintenanceTurnPlan>;
 }
 
 /** The parts of musterd that the handlers of all features use. */
 export interface ApiContext extends PeerContext {
   readonly units: UnitRegistry;
-  readonly inspector: Inspector;
+  readonly inspector: UnitInspector;
   readonly explainer: Explainer;
   /** Measures the resource usage of this machine's units. Absent if it runs none. */
-  readonly meter?: { sample(): Promise<UseSample> };
+  readonly meter?: { sample(): Promise<UsageSample> };
   /** Used to explain why a machine with a member of etcd cannot reboot yet. */
-  readonly members?: EtcdMembers;
+  readonly members?: EtcdMemberProber;
   /** Absent if the store is not etcd, and so has no members. */
-  readonly servers?: ServerSource;
+  readonly servers?: ServerHealthSource;
   /** Absent on a worker, and if the operator runs etcd. */
   readonly maintenance?: EtcdMaintenance | undefined;
   /** Finds the ids of the members of etcd that run on a machine, without asking that machine. */
@@ -64,7 +64,7 @@ export interface ApiContext extends PeerContext {
   readonly clock: Clock;
 
   /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
-  readonly runner?: Runner | undefined;
+  readonly runner?: ExecRunner | undefined;
   /** The trees on this machine's disk. Absent if it stores none. */
   readonly trees?: TreeStore;
   /** The files of the units that this machine has kept since a restore, if any. */

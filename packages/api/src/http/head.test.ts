@@ -1,7 +1,7 @@
 import { Agent, request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Inspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createRoutes } from '../handlers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
@@ -15,7 +15,7 @@ let agent: Agent;
 /** How many journals are being read now. */
 let open = 0;
 
-const inspector: Inspector = {
+const inspector: UnitInspector = {
   status: async (unit) => `● ${unit}\n`,
   use: async () => [],
   journal: async function* (_unit, { follow }, signal) {

@@ -4,10 +4,16 @@ import { checkServerIdentity, createSecureContext } from 'node:tls';
 import type { SecureContext } from 'node:tls';
 import { createApiClient, UnreachableError } from '@muster/client';
 import type { ApiClient, ClientTls } from '@muster/client';
-import { generationOf, messageOf } from '@muster/core';
-import type { AccessRegistry, HolderView, Machine, MachineRole, UnitRegistry } from '@muster/core';
+import { generationFromSerial, messageOf } from '@muster/core';
+import type {
+  AccessRegistry,
+  IdentityView,
+  Machine,
+  MachineRole,
+  UnitRegistry,
+} from '@muster/core';
 import { shorten } from '@muster/protocol/schemas/quoted';
-import { machineName } from '@muster/trust';
+import { machineDnsName } from '@muster/trust';
 import { sendStream } from './exchange.ts';
 import type { HttpExchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
@@ -43,7 +49,7 @@ interface PeerResponse {
 }
 
 /** An idle TLS connection stays open this long, which outlasts a slow round of `top` and its pause. */
-export const keptConnectionMs = 30_000;
+export const peerKeepAliveMs = 30_000;
 
 interface Pool {
   /** Parsing the certificates costs about as much as a handshake, so all agents share the result. */
@@ -77,18 +83,18 @@ export function createPeers(
       throw peerUnreachableError(`machine ${machine} has no TLS: run "musterctl join" there`);
     }
     const view = await access.registry.follow();
-    const servername = machineName(machine);
+    const servername = machineDnsName(machine);
     const checked: ClientTls = {
       ...tls,
       servername,
       checkServerIdentity: (_, cert) =>
-        view.isRevoked(machine, generationOf(cert.serialNumber))
+        view.isRevoked(machine, generationFromSerial(cert.serialNumber))
           ? new Error('its certificate is revoked')
           : checkServerIdentity(servername, cert),
     };
     const { secureContext, agents } = poolOf(tls, view);
     // A resumed session would skip the check of the certificate.
-    const keeping = { keepAlive: true, timeout: keptConnectionMs, maxCachedSessions: 0 };
+    const keeping = { keepAlive: true, timeout: peerKeepAliveMs, maxCachedSessions: 0 };
     const pool = agents.get(machine) ?? new Agent({ ...checked, secureContext, ...keeping });
     agents.set(machine, pool);
     return createApiClient({ ...target, tls: checked, pool });
@@ -96,7 +102,7 @@ export function createPeers(
 }
 
 /** Only a handshake notices a revocation, so the pool is replaced when a certificate changes. */
-function poolOf(tls: TlsMaterial, view: HolderView): Pool {
+function poolOf(tls: TlsMaterial, view: IdentityView): Pool {
   const known = pools.get(tls);
   if (known !== undefined) return known;
   const pool = { secureContext: createSecureContext(tls), agents: new Map<string, Agent>() };

@@ -1,5 +1,5 @@
 import { NotFoundError } from '@muster/core';
-import type { Inspector, UnitRegistry } from '@muster/core';
+import type { UnitInspector, UnitRegistry } from '@muster/core';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
@@ -58,7 +58,7 @@ export async function inspectLocalUnit(
   });
 }
 
-async function* statusOf(inspector: Inspector, name: string): AsyncGenerator<Uint8Array> {
+async function* statusOf(inspector: UnitInspector, name: string): AsyncGenerator<Uint8Array> {
   yield Buffer.from(await inspector.status(name));
 }
 

@@ -1,5 +1,5 @@
-import type { UnitUse } from '@muster/core';
-import type { MachineUseBody } from '@muster/protocol';
+import type { UnitUsage } from '@muster/core';
+import type { MachineUsageBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -27,16 +27,16 @@ export async function getLocalUsage(
   await clock.sleep(sampleMs, signal);
   const after = await inspector.use(units);
   const ms = clock.monotonic() - from;
-  const body: MachineUseBody = { machine: self.machineId, ...totalUsage(before, after, ms) };
+  const body: MachineUsageBody = { machine: self.machineId, ...totalUsage(before, after, ms) };
   sendJson(res, 200, body);
 }
 
 /** Sums up the usage of all units. A value is null when the kernel measures it for none of them. */
 export function totalUsage(
-  before: readonly UnitUse[],
-  after: readonly UnitUse[],
+  before: readonly UnitUsage[],
+  after: readonly UnitUsage[],
   ms: number,
-): Omit<MachineUseBody, 'machine'> {
+): Omit<MachineUsageBody, 'machine'> {
   const earlier = new Map(before.map(({ unit, cpuNs }) => [unit, cpuNs]));
   const spentNs = after.map(({ unit, cpuNs }) => {
     const then = earlier.get(unit) ?? null;

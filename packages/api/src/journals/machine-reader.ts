@@ -1,5 +1,5 @@
 import { messageOf, MusterError } from '@muster/core';
-import { positionAfter } from '@muster/protocol';
+import { journalPositionAfter } from '@muster/protocol';
 import type { JournalEntry, JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { readMachineJournal } from './read-machine-journal.ts';
@@ -158,7 +158,7 @@ export class MachineJournalReader {
 
   #pass(sized: SizedJournalLine): SizedJournalLine {
     if (sized.line.type === 'entry' && this.#position !== null) {
-      this.#position = positionAfter(this.#position, sized.line);
+      this.#position = journalPositionAfter(this.#position, sized.line);
     }
     return sized;
   }

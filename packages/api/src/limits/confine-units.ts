@@ -1,7 +1,7 @@
 import { parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
-import type { ProjectLimits, Refusal } from '@muster/core/confinement';
+import type { ProjectLimits, RuleRefusal } from '@muster/core/confinement';
 import type { ProjectRequest } from '@muster/protocol';
 import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
 import type { UnitProblem } from '../http/http-error.ts';
@@ -48,6 +48,6 @@ export function confineUnits(
   return confined;
 }
 
-function problemOf({ code: rule, unit, line, message }: Refusal): UnitProblem {
+function problemOf({ code: rule, unit, line, message }: RuleRefusal): UnitProblem {
   return { ...unitProblem(unit, 'unit-file', message, { line }), rule };
 }

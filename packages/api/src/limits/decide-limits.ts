@@ -1,13 +1,13 @@
-import { NotFoundError, parseIfValid, some } from '@muster/core';
+import { NotFoundError, tryParseUnitFile, shortList } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
   confineUnit,
-  hasPrefix,
-  limitsIn,
-  machinesMismatch,
-  prefixOf,
-  readMark,
-  sandboxLimitsIn,
+  hasProjectPrefix,
+  projectLimitsIn,
+  projectMachineMismatch,
+  projectPrefix,
+  readConfinedMark,
+  readSandboxLimits,
 } from '@muster/core/confinement';
 import type { ProjectLimits, StoredLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
@@ -37,12 +37,12 @@ export function decideLimits(
       `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again`,
     );
   }
-  for (const name of limitsIn(snapshot).keys()) {
+  for (const name of projectLimitsIn(snapshot).keys()) {
     const other = name === project ? null : storedLimits(snapshot, name);
     if (other !== null) assertApart(limits, other);
   }
   for (const unit of unitFilesInUse(snapshot)) {
-    if (readMark(unit.text)?.project === project) assertStillAllowed(limits, unit);
+    if (readConfinedMark(unit.text)?.project === project) assertStillAllowed(limits, unit);
     else assertNotInUse(limits, stored, unit);
   }
   if (request.machines !== undefined && request.force !== true)
@@ -54,9 +54,11 @@ export function decideLimits(
 export function assertLimitsRemovable(snapshot: ClusterSnapshot, project: string): void {
   if (storedLimits(snapshot, project) === null)
     throw new NotFoundError(`project ${project} has no limits; see "musterctl limits"`);
-  const hasUnits = [...snapshot.units.keys()].some((name) => hasPrefix(project, name));
+  const hasUnits = [...snapshot.units.keys()].some((name) => hasProjectPrefix(project, name));
   if (!hasUnits && !snapshot.projects.has(project)) return;
-  const verb = snapshot.projects.has(project) ? `--project ${project}` : `'${prefixOf(project)}*'`;
+  const verb = snapshot.projects.has(project)
+    ? `--project ${project}`
+    : `'${projectPrefix(project)}*'`;
   const message = `project ${project} has units: first run "musterctl destroy ${verb}"`;
   throw new HttpError(409, 'in-use', message);
 }
@@ -66,9 +68,9 @@ function refuse(message: string): never {
 }
 
 function assertApart({ project, ports, hosts }: ProjectLimits, other: ProjectLimits): void {
-  if (hasPrefix(project, other.project) || hasPrefix(other.project, project))
+  if (hasProjectPrefix(project, other.project) || hasProjectPrefix(other.project, project))
     refuse(
-      `the prefix ${prefixOf(project)} overlaps with that of project ${other.project}: choose another name`,
+      `the prefix ${projectPrefix(project)} overlaps with that of project ${other.project}: choose another name`,
     );
   const shared =
     overlappingPorts(ports, other.ports) ?? hosts.find((host) => other.hosts.includes(host));
@@ -94,7 +96,8 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
   const { machines, settings, units, assignments, homes } = snapshot;
   const allowed = [...machines.values()]
     .filter(
-      (each) => machinesMismatch(limits, mergedMetadata(each, settings.get(each.id))) === null,
+      (each) =>
+        projectMachineMismatch(limits, mergedMetadata(each, settings.get(each.id))) === null,
     )
     .map(({ id }) => id);
   const stranded = [...units.values()]
@@ -112,7 +115,7 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
   const why =
     allowed.length === 0 ? 'no present machine matches' : 'their data are on other machines';
   refuse(
-    `--machines would stop ${some(stranded.sort())}, because ${why}: correct it, or say --force`,
+    `--machines would stop ${shortList(stranded.sort())}, because ${why}: correct it, or say --force`,
   );
 }
 
@@ -130,10 +133,10 @@ function assertNotInUse(
     refuse(
       `${unit.name} has the ${trespass.kind} ${trespass.what}, which would belong to project ${project}: change or destroy that unit first`,
     );
-  const mark = readMark(unit.text);
-  const file = mark && parseIfValid(unit.text);
+  const mark = readConfinedMark(unit.text);
+  const file = mark && tryParseUnitFile(unit.text);
   if (mark === null || file === null) return;
-  const shared = overlappingPorts(limits.ports, sandboxLimitsIn(mark.project, file).ports);
+  const shared = overlappingPorts(limits.ports, readSandboxLimits(mark.project, file).ports);
   if (shared !== null)
     refuse(
       `the sandbox of ${unit.name} still allows ${shared}: apply project ${mark.project} first`,
@@ -158,17 +161,19 @@ function warningsOf(
     warnings.push(
       `the units of ${project} get the new sandbox with the next apply, which restarts them`,
     );
-  const credentials = [...snapshot.credentials.keys()].filter((name) => hasPrefix(project, name));
+  const credentials = [...snapshot.credentials.keys()].filter((name) =>
+    hasProjectPrefix(project, name),
+  );
   if (stored === null && credentials.length > 0)
     warnings.push(
-      `the deployers of ${project} can read and replace these credentials: ${some(credentials)}`,
+      `the deployers of ${project} can read and replace these credentials: ${shortList(credentials)}`,
     );
   return warnings;
 }
 
 /** Returns null for a project that is not confined. @throws {HttpError} 409 if the record is damaged */
 export function storedLimits(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
-  const limits = limitsIn(snapshot).get(project);
+  const limits = projectLimitsIn(snapshot).get(project);
   if (limits !== null) return limits ?? null;
   const message = `the record limits/${project} does not parse: mend it with etcdctl`;
   throw new HttpError(409, 'refused', message);

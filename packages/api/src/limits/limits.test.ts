@@ -1,6 +1,6 @@
 import { hashUnitFile, lastGoodFile, parseUnitFile, recordVersion } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
-import { keptExcerpt } from '@muster/core/recovery';
+import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
 import { encodeState } from '../../../registry/src/records/state-codec.ts';
@@ -122,7 +122,7 @@ test('an added instance gets the last good file of another one only without limi
 test('limits that a restore has lost can be set again while confined units are kept', async () => {
   const { name, file } = unit('bank-a', '[X-Fleet]\nPorts=9000');
   const keep = (text: string) => {
-    const excerpt = keptExcerpt(text) ?? '';
+    const excerpt = keptUnitFileExcerpt(text) ?? '';
     const state = encodeState({
       unit: name,
       loadState: 'loaded',

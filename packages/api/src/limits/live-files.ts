@@ -1,6 +1,6 @@
-import { dueUnits, isRolledOut, templateOf, wantedRevision } from '@muster/core';
+import { dueUnitWrites, isRolledOut, templateOf, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { hasPrefix } from '@muster/core/confinement';
+import { hasProjectPrefix } from '@muster/core/confinement';
 
 /** A unit with one of its files. */
 export interface NamedUnitFile {
@@ -16,7 +16,8 @@ export interface NamedUnitFile {
  */
 export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): NamedUnitFile[] {
   const found = new Map<string, NamedUnitFile>();
-  const isAsked = (name: string): boolean => project === undefined || hasPrefix(project, name);
+  const isAsked = (name: string): boolean =>
+    project === undefined || hasProjectPrefix(project, name);
   const add = (name: string, hash: string | undefined, excerpt = ''): void => {
     if (hash !== undefined && isAsked(name))
       found.set(`${hash} ${name}`, { name, text: snapshot.files.get(hash) ?? excerpt });
@@ -32,7 +33,7 @@ export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): Nam
   for (const each of snapshot.projects.values()) {
     const revision = wantedRevision(snapshot, each);
     if (revision === null || isRolledOut(each) || (project ?? each.name) !== each.name) continue;
-    const { due, blocked } = dueUnits(snapshot, each, revision);
+    const { due, blocked } = dueUnitWrites(snapshot, each, revision);
     for (const { name, hash } of due) add(name, hash);
     for (const name of blocked.keys()) add(name, revision.units.get(name)?.hash);
   }

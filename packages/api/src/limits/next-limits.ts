@@ -2,22 +2,22 @@ import { InvalidInputError } from '@muster/core';
 import {
   defaultDenyAddresses,
   formatPortSpan,
-  isConfinableName,
-  isDenyAddress,
-  isOwnUnit,
-  prefixOf,
-  readMetadata,
+  isConfinableProjectName,
+  isValidDenyAddress,
+  isProjectUnitName,
+  projectPrefix,
+  readMetadataOption,
   unprivilegedPorts,
 } from '@muster/core/confinement';
 import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
-import { autoPorts, routeHostProblem } from '@muster/core/routes';
+import { autoPortRange, routeHostProblem } from '@muster/core/routes';
 import type { LimitsRequest } from '@muster/protocol';
 import { apiPort } from '@muster/trust';
 
 const reservedPorts: readonly (readonly [PortSpan, string])[] = [
   [{ first: 0, last: unprivilegedPorts.first - 1 }, 'root'],
   [{ first: apiPort, last: apiPort + 2 }, 'musterd and etcd'],
-  [autoPorts, 'Ports=auto outside of confined projects'],
+  [autoPortRange, 'Ports=auto outside of confined projects'],
 ];
 
 /** `route-` prefixes the proxy's credentials. The others are systemd's slices or folders. */
@@ -58,11 +58,14 @@ export function overlappingPorts(
 }
 
 function nameProblem(project: string): string | null {
-  if (!isConfinableName(project))
+  if (!isConfinableProjectName(project))
     return `project ${project} cannot be confined: choose a name with single dashes between its words`;
-  if (isOwnUnit(project, `${prefixOf(project)}a.service`) && !reservedProjects.test(project))
+  if (
+    isProjectUnitName(project, `${projectPrefix(project)}a.service`) &&
+    !reservedProjects.test(project)
+  )
     return null;
-  return `names that begin with ${prefixOf(project)} belong to systemd or muster: choose another name for the project`;
+  return `names that begin with ${projectPrefix(project)} belong to systemd or muster: choose another name for the project`;
 }
 
 function requestProblem({
@@ -82,10 +85,10 @@ function requestProblem({
     const problem = routeHostProblem(host);
     if (problem !== null) return `${JSON.stringify(host)} in --hosts ${problem}`;
   }
-  const address = denyAddresses.find((word) => !isDenyAddress(word));
+  const address = denyAddresses.find((word) => !isValidDenyAddress(word));
   if (address !== undefined)
     return `${JSON.stringify(address)} in --deny-addresses is no address: write it like 10.0.0.0/8, link-local or multicast`;
-  const { problems, warnings } = readMetadata('--machines', machines);
+  const { problems, warnings } = readMetadataOption('--machines', machines);
   return problems[0] ?? warnings[0] ?? null;
 }
 

@@ -1,21 +1,21 @@
-import { formatBytes, parseIfValid } from '@muster/core';
+import { formatBytes, tryParseUnitFile } from '@muster/core';
 import type { UnitFile } from '@muster/core';
-import { quotaUseOf } from '@muster/core/confinement';
-import type { ProjectLimits, QuotaUse } from '@muster/core/confinement';
+import { quotaUsageOf } from '@muster/core/confinement';
+import type { ProjectLimits, QuotaUsage } from '@muster/core/confinement';
 import type { NamedUnitFile } from './live-files.ts';
 
 export const quotaResources = ['memoryBytes', 'milliCpus', 'units'] as const;
 type Sum = (typeof quotaResources)[number];
 
 /** Sums up the quota usage. A unit with several files counts once, with its greatest amounts. */
-export function quotaUsageOfFiles(files: readonly NamedUnitFile[]): QuotaUse {
+export function quotaUsageOfFiles(files: readonly NamedUnitFile[]): QuotaUsage {
   const parsed = new Map<string, UnitFile>();
   const greatest = new Map<string, Record<Sum, number>>();
   const total = { memoryBytes: 0, milliCpus: 0, units: 0 };
   for (const { name, text } of files) {
-    const file = parsed.get(text) ?? parseIfValid(text) ?? { options: [] };
+    const file = parsed.get(text) ?? tryParseUnitFile(text) ?? { options: [] };
     parsed.set(text, file);
-    const use = { ...quotaUseOf(name, file) };
+    const use = { ...quotaUsageOf(name, file) };
     for (const sum of quotaResources) use[sum] = Math.max(use[sum], greatest.get(name)?.[sum] ?? 0);
     greatest.set(name, use);
   }
@@ -39,7 +39,7 @@ export function overQuotaPhrase(limits: ProjectLimits, sum: Sum, amount: number)
  */
 export function quotaRefusals(
   limits: ProjectLimits,
-  { before, during, after }: Readonly<Record<'before' | 'during' | 'after', QuotaUse>>,
+  { before, during, after }: Readonly<Record<'before' | 'during' | 'after', QuotaUsage>>,
 ): string[] {
   return quotaResources
     .filter((sum) => during[sum] > Math.max(limits[sum], before[sum]))

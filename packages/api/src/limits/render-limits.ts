@@ -1,6 +1,6 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { machinesMismatch } from '@muster/core/confinement';
+import { projectMachineMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { LimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
@@ -25,7 +25,8 @@ export function renderLimits(
     (machine) =>
       knowsFeature(machine, 'limits') &&
       machine.cannotConfine !== true &&
-      machinesMismatch(limits, mergedMetadata(machine, snapshot.settings.get(machine.id))) === null,
+      projectMachineMismatch(limits, mergedMetadata(machine, snapshot.settings.get(machine.id))) ===
+        null,
   );
   return {
     ...limits,

@@ -1,6 +1,11 @@
-import { factsOf, parseIfValid } from '@muster/core';
+import { factsOf, tryParseUnitFile } from '@muster/core';
 import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
-import { ownDirectories, ownerOf, prefixOf, readMark } from '@muster/core/confinement';
+import {
+  unitOwnedDirectories,
+  owningProjectOf,
+  projectPrefix,
+  readConfinedMark,
+} from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
 import { assertNoUnitProblems } from '../http/http-error.ts';
 import type { NamedUnitFile } from './live-files.ts';
@@ -23,16 +28,16 @@ export function findConfinementViolation(
   { name, text }: NamedUnitFile,
 ): Violation | null {
   if (owners.size === 0) return null;
-  const owner = ownerOf(name, owners.keys());
-  if (owner !== null) return { project: owner, kind: 'prefix', what: prefixOf(owner) };
+  const owner = owningProjectOf(name, owners.keys());
+  if (owner !== null) return { project: owner, kind: 'prefix', what: projectPrefix(owner) };
   const facts = factsOf(name, text);
   for (const { name: what } of facts.credentials) {
-    const project = ownerOf(what, owners.keys());
+    const project = owningProjectOf(what, owners.keys());
     if (project !== null) return { project, kind: 'credential', what };
   }
-  const file = text.includes('Directory=') ? parseIfValid(text) : null;
-  for (const what of file === null ? [] : ownDirectories(name, file)) {
-    const project = ownerOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
+  const file = text.includes('Directory=') ? tryParseUnitFile(text) : null;
+  for (const what of file === null ? [] : unitOwnedDirectories(name, file)) {
+    const project = owningProjectOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
     if (project !== null) return { project, kind: 'directory', what };
   }
   return findPortOrHostViolation(owners, facts);
@@ -67,7 +72,7 @@ export function describeConfinementViolation(
 export function unconfinedUnitProblem(owners: Owners, unit: NamedUnitFile): string | null {
   const trespass = findConfinementViolation(owners, unit);
   if (trespass !== null) return describeConfinementViolation(unit.name, trespass);
-  if (readMark(unit.text) === null) return null;
+  if (readConfinedMark(unit.text) === null) return null;
   return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its project with limits`;
 }
 

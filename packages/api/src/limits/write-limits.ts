@@ -1,4 +1,4 @@
-import { ConflictError, some } from '@muster/core';
+import { ConflictError, shortList } from '@muster/core';
 import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
 import type { LimitsWrite } from '@muster/core/confinement';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
@@ -41,7 +41,7 @@ export async function removeLimits(
     const names = new Set(deployers.flatMap(({ name }) => name ?? []));
     const verb =
       'hash' in first ? `token revoke ${tokenId(first.hash)}` : `certificate revoke ${first.name}`;
-    const message = `project ${project} has deployers or tokens for them (${some([...names])}): revoke each, as with "musterctl ${verb}"`;
+    const message = `project ${project} has deployers or tokens for them (${shortList([...names])}): revoke each, as with "musterctl ${verb}"`;
     throw new HttpError(409, 'in-use', message);
   });
 }

@@ -15,7 +15,7 @@ import { InvalidInputError, messageOf, Mutex } from '@muster/core';
 import type { Log } from '@muster/core';
 import { markReadOnlySocket } from '../http/caller.ts';
 import { handleMalformedRequests } from '../http/malformed-requests.ts';
-import { keptConnectionMs } from '../http/peers.ts';
+import { peerKeepAliveMs } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { handleHttpUpgrades, upgradeOptions } from '../http/upgrade.ts';
 import {
@@ -177,7 +177,7 @@ export class ListenerSet {
       this.#httpsServer ??= prepareServer(
         createHttpsServer(
           {
-            keepAliveTimeout: keptConnectionMs,
+            keepAliveTimeout: peerKeepAliveMs,
             ...timeouts,
             ...upgradeOptions,
             ...tls,

@@ -1,4 +1,4 @@
-import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
+import type { RestoreNoticeOutcome, SignedRestoreNotice, StoreReport } from '@muster/core/recovery';
 import { signedNotice } from '@muster/protocol/schemas/store-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { PeerCertificate } from '../http/caller.ts';
@@ -12,7 +12,7 @@ import type { localStoreOperations } from './operations.ts';
 export interface LocalStore {
   report(): Promise<StoreReport>;
   /** @throws {InvalidInputError} if the signature is wrong */
-  take(notice: SignedNotice): Promise<NoticeOutcome>;
+  take(notice: SignedRestoreNotice): Promise<RestoreNoticeOutcome>;
   /** Whether this machine has heard that the certificate is revoked. */
   isRevoked(certificate: Pick<PeerCertificate, 'name' | 'generation' | 'expiresAt'>): boolean;
 }

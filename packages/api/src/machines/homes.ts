@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Home } from '@muster/core';
+import type { ClusterSnapshot, StickyHome } from '@muster/core';
 import type { HomesBody } from '@muster/protocol';
 
 export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
@@ -10,6 +10,6 @@ export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
   return { revision, homes: rows.sort((a, b) => (a.unit < b.unit ? -1 : 1)) };
 }
 
-export function stickyHomesOnMachine({ homes }: ClusterSnapshot, machine: string): Home[] {
+export function stickyHomesOnMachine({ homes }: ClusterSnapshot, machine: string): StickyHome[] {
   return [...homes.values()].filter((home) => home.machine === machine);
 }

@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Holder } from '@muster/core';
+import type { ClusterSnapshot, Identity } from '@muster/core';
 import type { MachineNamesBody } from '@muster/protocol';
 import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
 
@@ -8,7 +8,7 @@ import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines
  */
 export function renderMachineNames(
   snapshot: ClusterSnapshot,
-  holders: Iterable<Holder>,
+  holders: Iterable<Identity>,
 ): MachineNamesBody {
   const names = new Map<string, Set<string>>();
   const hostnames = new Map<string, string>();

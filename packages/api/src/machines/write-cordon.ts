@@ -1,4 +1,4 @@
-import { rebootFacts } from '@muster/core';
+import { rebootMachineInfo } from '@muster/core';
 import type { ClusterSnapshot, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -43,6 +43,6 @@ function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accep
   const machine = snapshot.machines.get(id);
   const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';
   if (!isChecked || machine?.system?.rebootNeed !== 'yes') return undefined;
-  const { bootId, nextVersion } = rebootFacts(snapshot, machine);
+  const { bootId, nextVersion } = rebootMachineInfo(snapshot, machine);
   return nextVersion === undefined ? { bootId } : { bootId, nextVersion };
 }

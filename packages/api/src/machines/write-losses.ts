@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
-import type { ForgottenBody, LossesAcceptedBody } from '@muster/protocol';
+import type { MachineForgottenBody, LossesAcceptedBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot, viewCatchUpMs } from '../http/retry.ts';
@@ -39,7 +39,7 @@ export async function forgetMachine(
   writer: WriteContext,
   machine: string,
   { dropsHomes = false } = {},
-): Promise<ForgottenBody> {
+): Promise<MachineForgottenBody> {
   const view = await writer.units.cluster();
   const units = unitsAssignedTo(view.snapshot(), machine);
   const { result, revision } = await acceptLoss(writer, machine, true);

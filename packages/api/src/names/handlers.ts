@@ -1,4 +1,10 @@
-import { checkNote, hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
+import {
+  healthCheckNote,
+  hostsFileLines,
+  buildHostNameTable,
+  networkNames,
+  parseUnitName,
+} from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
 import type { NamesBody } from '@muster/protocol';
 import type { PrometheusTargetsBody } from '@muster/protocol/schemas/discovery-schemas';
@@ -26,18 +32,18 @@ function addressesIn({ addresses }: ClusterSnapshot): Address[] {
 
 function renderNames(snapshot: ClusterSnapshot): NamesBody {
   const addresses = addressesIn(snapshot);
-  const names = nameTable(addresses).map(({ name, isGroup, address }) => {
+  const names = buildHostNameTable(addresses).map(({ name, isGroup, address }) => {
     const { ip, ports, unit, machine, isUp } = address;
-    const note = checkNote(snapshot.states.get(unit)?.get(machine) ?? {});
+    const note = healthCheckNote(snapshot.states.get(unit)?.get(machine) ?? {});
     const row = { name, isGroup, address: ip, ports, unit, machine, isUp };
     return note === null ? row : { ...row, checkNote: note };
   });
-  return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
+  return { revision: snapshot.revision, names, hosts: hostsFileLines(addresses) };
 }
 
 /** Lists the scrape targets by copy, not by group, so that Prometheus sees one that is down. */
 function renderTargets(snapshot: ClusterSnapshot): PrometheusTargetsBody {
-  const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
+  const copies = buildHostNameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
   return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {
     const present = snapshot.machines.get(machine);
     const metadata =

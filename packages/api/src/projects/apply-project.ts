@@ -3,12 +3,12 @@ import type {
   Explainer,
   Origin,
   Revision,
-  RevisionSwitch,
+  ProjectRevisionSwitch,
   UnitRegistry,
 } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
-import { isHeld } from '@muster/core/recovery';
-import type { AppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
+import { isRestorePending } from '@muster/core/recovery';
+import type { ProjectAppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
 import { noLimitsError } from '../access/deployer-rights.ts';
 import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
 import { pinTrees } from '../files/check-texts.ts';
@@ -77,7 +77,9 @@ export async function planProject(
     origin: withCommit(origin, draft),
     subject: wanted.subject ?? null,
     restores: wanted.restores ?? null,
-    ...(isHeld(snapshot.restore) && isAllowedDuringHold(request) ? { isHeld: true as const } : {}),
+    ...(isRestorePending(snapshot.restore) && isAllowedDuringHold(request)
+      ? { isHeld: true as const }
+      : {}),
     ...(wasRevisionUndone(snapshot, name, wanted.units) ? { wasUndone: true as const } : {}),
     changes: changes.map((change) => {
       const { unit } = change;
@@ -117,7 +119,7 @@ export async function applyProject(
   writer: ProjectWriter,
   name: string,
   request: ProjectRequest,
-): Promise<AppliedBody> {
+): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
   let asked = request;
   // The leader writes the project twice for each revision, so conflicts are normal here.
@@ -152,7 +154,7 @@ export async function applyProject(
 
 function switchTo(
   units: UnitRegistry,
-  change: RevisionSwitch,
+  change: ProjectRevisionSwitch,
   draft: RevisionDraft,
 ): Promise<Revision | null> {
   if (change.revision === null) return units.projects.switchTo(change);
@@ -203,7 +205,7 @@ function switchOf(
   { origin }: ProjectWriter,
   draft: RevisionDraft,
   { first, needRoom, handovers, preview }: RolloutForecast,
-): RevisionSwitch {
+): ProjectRevisionSwitch {
   const { snapshot, project } = draft;
   const { number, units, adopted } = draft.next;
   const { subject, restores } = draft.wanted;
@@ -241,8 +243,8 @@ function switchOf(
 /** Records the hash that a sync has applied, even if no new revision is needed. */
 function withSynced(
   { request: { sync }, project }: RevisionDraft,
-  change: RevisionSwitch | null,
-): RevisionSwitch | null {
+  change: ProjectRevisionSwitch | null,
+): ProjectRevisionSwitch | null {
   if (sync === undefined || sync.hash === project.synced) return change;
   const whole = change ?? { project, revision: null, expired: [] };
   return { ...whole, project: { ...whole.project, synced: sync.hash } };

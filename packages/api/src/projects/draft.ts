@@ -1,8 +1,8 @@
-import { dueUnits, inheritedHomes, wantedRevision } from '@muster/core';
+import { dueUnitWrites, homesOfRenamedUnits, wantedRevision } from '@muster/core';
 import type {
   ClusterSnapshot,
-  DueUnits,
-  HomeContent,
+  DueUnitWrites,
+  StickyHomeContent,
   Project,
   ProjectRevision,
 } from '@muster/core';
@@ -18,7 +18,7 @@ import { unitFilesOfRevision, wantedUnits } from './wanted-units.ts';
 import type { WantedProjectContent } from './wanted-units.ts';
 
 /** A revision that is not stored yet, with what the leader would write for it. */
-export interface RevisionDraft extends DueUnits {
+export interface RevisionDraft extends DueUnitWrites {
   readonly snapshot: ClusterSnapshot;
   readonly request: ProjectRequest;
   readonly reader: UnitFileReader;
@@ -32,8 +32,8 @@ export interface RevisionDraft extends DueUnits {
   readonly next: NextRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
-  /** The homes that renamed sticky units take over from the old ones. See `inheritedHomes`. */
-  readonly homes: ReadonlyMap<string, HomeContent | null>;
+  /** The homes that renamed sticky units take over from the old ones. See `homesOfRenamedUnits`. */
+  readonly homes: ReadonlyMap<string, StickyHomeContent | null>;
   /** The old units whose data the renamed units take over. */
   readonly predecessors: ReadonlySet<string>;
 }
@@ -59,7 +59,7 @@ export function draftRevision(
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });
-  const due = dueUnits(
+  const due = dueUnitWrites(
     { ...snapshot, files: wanted.files },
     { ...project, revision: next.number },
     next,
@@ -70,7 +70,12 @@ export function draftRevision(
     return removals?.get(unit) !== 'never' && snapshot.units.has(unit);
   });
   const dropped = [...next.dropped.keys()].flatMap((unit) => snapshot.units.get(unit) ?? []);
-  const homes = inheritedHomes(snapshot, { ...wanted, units: next.units, due: due.due, dropped });
+  const homes = homesOfRenamedUnits(snapshot, {
+    ...wanted,
+    units: next.units,
+    due: due.due,
+    dropped,
+  });
   const predecessors = new Set([...homes.values()].flatMap((home) => home?.inheritedFrom ?? []));
   const effects = { ...due, destroyed, homes, predecessors };
   return { snapshot, request, reader, project, last, limits, wanted, next, ...effects };

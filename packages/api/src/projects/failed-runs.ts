@@ -1,8 +1,8 @@
 import {
-  assignedProgress,
-  changeOf,
-  failureOfFile,
-  holdingFailure,
+  assignmentProgress,
+  rollingChangeOf,
+  changeFailureOfFile,
+  blockingFailure,
   isServing,
   lastGoodFile,
   templateOf,
@@ -53,7 +53,7 @@ function isRecovering(snapshot: ClusterSnapshot, failure: ChangeFailure): boolea
   if (code !== 'failed' && code !== 'unhealthy') return false;
   const state = snapshot.states.get(unit)?.get(copy.machine);
   if (state === undefined || snapshot.machines.get(copy.machine)?.awaySince !== null) return false;
-  const now = assignedProgress(snapshot, copy).state;
+  const now = assignmentProgress(snapshot, copy).state;
   return now === 'done' || (now === 'changing' && state.crash === undefined);
 }
 
@@ -62,11 +62,13 @@ function storedFailure(
   { units }: ProjectRevision,
   name: string,
 ): ChangeFailure | null {
-  const change = changeOf(snapshot, name);
+  const change = rollingChangeOf(snapshot, name);
   if (change === null) return null;
   const unit = snapshot.units.get(name);
   const wanted = units.get(name) ?? units.get(templateOf(name) ?? '');
-  return (unit && holdingFailure(snapshot, unit)) ?? failureOfFile(change, wanted?.hash ?? '');
+  return (
+    (unit && blockingFailure(snapshot, unit)) ?? changeFailureOfFile(change, wanted?.hash ?? '')
+  );
 }
 
 /** Returns the progress of a unit's rollback, or null. Its slowest copy decides. */
@@ -86,7 +88,7 @@ function rollbackOf(
     .map((copy) =>
       copy.hash === failure.hash
         ? { state: 'changing', reason: 'it gets its last good file' }
-        : assignedProgress(snapshot, copy),
+        : assignmentProgress(snapshot, copy),
     );
   for (const state of ['changing', 'failed', 'done'] as const) {
     const found = each.find((copy) => copy.state === state);

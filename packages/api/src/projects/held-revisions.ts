@@ -1,5 +1,10 @@
 import type { Origin, UnitRegistry } from '@muster/core';
-import { isHeld, previewAcceptance, RestoreHeldError, startsUnit } from '@muster/core/recovery';
+import {
+  isRestorePending,
+  previewRestoreAcceptance,
+  RestoreHeldError,
+  startsAfterAcceptance,
+} from '@muster/core/recovery';
 import type { ProjectRequest } from '@muster/protocol';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { RevisionDraft } from './draft.ts';
@@ -17,11 +22,13 @@ export async function destroyDuringHold(
   { units, origin }: { readonly units: UnitRegistry; readonly origin: Origin },
   { snapshot, request, destroyed, predecessors }: RevisionDraft,
 ): Promise<void> {
-  if (!isHeld(snapshot.restore) || destroyed.length === 0) return;
-  const { copies } = previewAcceptance(snapshot);
+  if (!isRestorePending(snapshot.restore) || destroyed.length === 0) return;
+  const { copies } = previewRestoreAcceptance(snapshot);
   // Leave running units to the rollout, and those whose record a renamed unit still needs.
-  const waiting = new Set(copies.filter((copy) => !startsUnit(copy)).map(({ unit }) => unit));
-  const starting = new Set(copies.filter(startsUnit).map(({ unit }) => unit));
+  const waiting = new Set(
+    copies.filter((copy) => !startsAfterAcceptance(copy)).map(({ unit }) => unit),
+  );
+  const starting = new Set(copies.filter(startsAfterAcceptance).map(({ unit }) => unit));
   const names = destroyed.filter(
     (name) =>
       request.destroy === true ||

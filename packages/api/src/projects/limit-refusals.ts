@@ -1,5 +1,5 @@
-import { dueUnits, firstFewSentences, templateOf } from '@muster/core';
-import { confineUnit, limitsIn } from '@muster/core/confinement';
+import { dueUnitWrites, firstFewSentences, templateOf } from '@muster/core';
+import { confineUnit, projectLimitsIn } from '@muster/core/confinement';
 import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
 import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
 import { unconfinedUnitProblem } from '../limits/violations.ts';
@@ -13,7 +13,7 @@ export function limitRefusals(draft: RevisionDraft): string[] {
   const units = limits === null ? due : [...due, ...lateInstances(draft)];
   const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
   if (limits === null) {
-    const owners = limitsIn(snapshot);
+    const owners = projectLimitsIn(snapshot);
     return firstFewSentences(
       written.flatMap((unit) => unconfinedUnitProblem(owners, unit) ?? []),
       String,
@@ -50,7 +50,7 @@ function lateInstances({
   next,
 }: RevisionDraft): { name: string; hash: string }[] {
   if (last === null) return [];
-  return dueUnits(snapshot, project, last).due.flatMap(({ name, current }) => {
+  return dueUnitWrites(snapshot, project, last).due.flatMap(({ name, current }) => {
     const template = next.units.get(templateOf(name) ?? '');
     const stays = !next.units.has(name) && (next.dropped.get(name) ?? 'never') === 'never';
     return current === null && stays && template !== undefined ? { name, hash: template.hash } : [];

@@ -4,13 +4,13 @@ import type {
   Project,
   ProjectRevision,
   ProjectUnit,
-  Removal,
+  RemovalPolicy,
   Revision,
   RevisionContent,
   Unit,
   WantedUnit,
 } from '@muster/core';
-import { isHeld, keptCopiesOf } from '@muster/core/recovery';
+import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectRequest } from '@muster/protocol';
 
 type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
@@ -96,7 +96,7 @@ export function isDestroyedInHold(
   { restore, units, releases }: ClusterSnapshot,
   name: string,
 ): boolean {
-  return isHeld(restore) && !units.has(name) && releases.has(name);
+  return isRestorePending(restore) && !units.has(name) && releases.has(name);
 }
 
 /** Whether the latest revision with exactly these units was followed by an undo. */
@@ -183,7 +183,7 @@ export function isClaimedByProject(
   return unit.project === undefined || units.get(template)?.project?.name !== project;
 }
 
-function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string, Removal> {
+function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string, RemovalPolicy> {
   const { snapshot, project, last, wanted, own, prune } = basis;
   // Instances that were added by hand to a listed template stay too.
   const isStillWanted = (name: string): boolean => {

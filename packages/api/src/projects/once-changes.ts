@@ -1,4 +1,4 @@
-import { factsOf, isJobDone, runContentOf, templateOf } from '@muster/core';
+import { factsOf, isJobDone, jobRunContentHash, templateOf } from '@muster/core';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 
@@ -15,7 +15,7 @@ export function withOnceNotes(
     if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
     const facts = factsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
-    const content = runContentOf(draft.snapshot, unit, facts);
+    const content = jobRunContentHash(draft.snapshot, unit, facts);
     const run = runs?.findLast((each) => each.content === content);
     if (run !== undefined && run.outcome !== 'open') {
       const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';

@@ -1,9 +1,9 @@
-import { groupReasons, storedFacts, summarizeRefusals } from '@muster/core';
+import { groupByReason, unitFactsIn, summarizeRefusals } from '@muster/core';
 import type {
   Explainer,
   Explanation,
   Handover,
-  Preview,
+  PlacementPreview,
   RevisionContent,
   Unit,
 } from '@muster/core';
@@ -22,7 +22,7 @@ function previewDraft(
   { snapshot, project, wanted, due, homes }: RevisionDraft,
   destroyed: readonly string[],
   destroyedLater: readonly string[] = [],
-): Preview {
+): PlacementPreview {
   if (due.length + destroyed.length + destroyedLater.length === 0) return { units: [], others: [] };
   const revision = snapshot.revision + 1;
   const written = due.map(({ current, ...unit }) => ({
@@ -58,7 +58,7 @@ export interface RolloutForecast {
   readonly needRoom: readonly string[];
   readonly handovers: readonly Handover[];
   /** The cluster when the rollout is complete. */
-  readonly preview: Preview;
+  readonly preview: PlacementPreview;
 }
 
 export function forecastRollout(explainer: Explainer, draft: RevisionDraft): RolloutForecast {
@@ -70,7 +70,7 @@ export function forecastRollout(explainer: Explainer, draft: RevisionDraft): Rol
 }
 
 /** Maps each unit to the machine that it would newly get. Units that get several are left out. */
-export function plannedMachines({ units, others }: Preview): Map<string, string> {
+export function plannedMachines({ units, others }: PlacementPreview): Map<string, string> {
   const taken = [
     ...units.map((each) => ({ unit: each.unit, takes: plannedPlacementOf(each)?.machines ?? [] })),
     ...others,
@@ -108,14 +108,14 @@ function unitsInTheWay(
   const unplaced = [...draft.next.units.keys()].flatMap((name) => {
     const current = snapshot.units.get(name);
     if (current === undefined || isDue.has(name)) return [];
-    const { isGlobal } = storedFacts(snapshot, name, current.hash);
+    const { isGlobal } = unitFactsIn(snapshot, name, current.hash);
     if (snapshot.assignments.has(name) && !(isGlobal && isChanged(current))) return [];
     return [{ name, current, hash: current.hash, desiredState: current.desiredState }];
   });
   const all = { ...draft, due: [...draft.due, ...unplaced] };
   const globals = new Set(
     all.due
-      .filter(({ name, hash }) => storedFacts(draft.wanted, name, hash).isGlobal)
+      .filter(({ name, hash }) => unitFactsIn(draft.wanted, name, hash).isGlobal)
       .map(({ name }) => name),
   );
   const without = (destroyed: readonly string[]): readonly Explanation[] =>
@@ -167,7 +167,7 @@ export function plannedPlacementOf({
 
 /** Picks the rarest reasons for refusal, because those tend to come from the suitable machines. */
 function shownRefusals(machines: Explanation['machines']): Explanation['machines'][] {
-  const groups = groupReasons(machines.filter(({ verdict }) => verdict === 'refuses'));
+  const groups = groupByReason(machines.filter(({ verdict }) => verdict === 'refuses'));
   return groups.slice(-maxReasons).map(({ items }) => items);
 }
 

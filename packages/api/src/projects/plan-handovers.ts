@@ -1,4 +1,4 @@
-import { groupBy, groupNameOf, splitStep } from '@muster/core';
+import { groupBy, templateOrName, splitHandoverStep } from '@muster/core';
 import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 
@@ -23,15 +23,19 @@ export function planHandovers(
 ): Handover[] {
   const all = placesWithout(first);
   const before = placesWithout([]);
-  const gained = placesBeyond(all, before, ({ unit }) => groupNameOf(unit));
-  const local = placesBeyond(all, before, ({ unit, machine }) => `${groupNameOf(unit)} ${machine}`);
-  const old = [...groupBy(first, groupNameOf).keys()];
-  const newcomers = [...new Set(gained.map(({ unit }) => groupNameOf(unit)))];
+  const gained = placesBeyond(all, before, ({ unit }) => templateOrName(unit));
+  const local = placesBeyond(
+    all,
+    before,
+    ({ unit, machine }) => `${templateOrName(unit)} ${machine}`,
+  );
+  const old = [...groupBy(first, templateOrName).keys()];
+  const newcomers = [...new Set(gained.map(({ unit }) => templateOrName(unit)))];
   const countIn = (places: readonly PlannedCopy[], group: string): number =>
-    places.filter(({ unit }) => groupNameOf(unit) === group).length;
+    places.filter(({ unit }) => templateOrName(unit) === group).length;
   const needing = (group: string): string[] => {
     if (old.length === 1 || newcomers.length === 1 || old.length > maxPairings) return newcomers;
-    const left = placesWithout(first.filter((name) => groupNameOf(name) !== group));
+    const left = placesWithout(first.filter((name) => templateOrName(name) !== group));
     const short = newcomers.filter((each) => countIn(left, each) < countIn(all, each));
     return short.length === 0 ? newcomers : short;
   };
@@ -42,7 +46,7 @@ export function planHandovers(
     sets = [...sets.filter((set) => !joined.includes(set)), [...names, ...joined.flat()]];
   }
   return sets.map((set) => {
-    const isIn = (unit: string): boolean => set.includes(groupNameOf(unit));
+    const isIn = (unit: string): boolean => set.includes(templateOrName(unit));
     const machinesOf = (name: string): string => holdersOf(snapshot, name).join();
     const ends = groupBy(first.filter(isIn), machinesOf);
     const unplaced = ends.get('');
@@ -52,7 +56,7 @@ export function planHandovers(
     // Fall back to steps without machines, as for global units or if room is made by moving others.
     const steps =
       (places.length === starts.length ? stepsByMachine(ends, places) : null) ??
-      splitStep({ ends: [...ends.values()].flat(), starts });
+      splitHandoverStep({ ends: [...ends.values()].flat(), starts });
     return { steps: unplaced === undefined ? steps : [{ ends: unplaced, starts: [] }, ...steps] };
   });
 }
@@ -86,7 +90,7 @@ function stepsByMachine(
   return placesOn
     .flatMap(([machine, there]) => {
       const starts = there.map(({ unit }) => unit);
-      return splitStep({ machine, ends: endsOn.get(machine) ?? [], starts });
+      return splitHandoverStep({ machine, ends: endsOn.get(machine) ?? [], starts });
     })
     .sort(({ starts: [a = ''] }, { starts: [b = ''] }) => Number(a > b) - Number(a < b));
 }

@@ -1,5 +1,5 @@
-import { isHolder, storedFacts } from '@muster/core';
-import { placesOfTrees } from '@muster/core/files';
+import { isHolder, unitFactsIn } from '@muster/core';
+import { treeDigestsBySource } from '@muster/core/files';
 import type { UnitChangeBody } from '@muster/protocol';
 import { machinesWithTree } from '../files/holders.ts';
 import { lostRouteWarnings } from '../routes/lost-routes.ts';
@@ -32,7 +32,7 @@ export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => 
     }
     const hash = hashes.get(unit);
     if (hash === undefined || (to === 'inactive' && action === 'create')) return [];
-    return lostHomeWarnings(snapshot, unit, storedFacts(wanted, unit, hash));
+    return lostHomeWarnings(snapshot, unit, unitFactsIn(wanted, unit, hash));
   };
   const ofPlace = ({ unit, action, placement }: UnitChangeBody): string[] => {
     if (action !== 'update' || placement?.machines.length !== 0 || peers.has(unit)) return [];
@@ -43,7 +43,7 @@ export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => 
   // Only an undo can lack trees. Any other client has the files, and uploads them after the plan.
   const ofFiles = ({ unit }: UnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
-    return placesOfTrees(wanted.files.get(hashes.get(unit) ?? '') ?? '')
+    return treeDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')
       .filter(([, digest]) => machinesWithTree(snapshot, digest).length === 0)
       .map(
         ([place]) =>

@@ -1,16 +1,16 @@
 import {
-  excessPhrase,
+  describeBudgetExcess,
   firstFewSentences,
-  groupSizes,
+  instanceCounter,
   misspeltOptions,
-  olderMachines,
-  ownerPhrase,
-  parseIfValid,
+  machinesTooOldFor,
+  describeUnitOwner,
+  tryParseUnitFile,
   parseUnitName,
-  stepBudget,
+  handoverStepBudget,
   templateOf,
 } from '@muster/core';
-import type { Preview } from '@muster/core';
+import type { PlacementPreview } from '@muster/core';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routingChangeOfRevision } from '../routes/routing-change.ts';
@@ -74,7 +74,7 @@ function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
 }
 
 function typosIn(text: string | undefined): string[] {
-  return misspeltOptions(parseIfValid(text) ?? { options: [] });
+  return misspeltOptions(tryParseUnitFile(text) ?? { options: [] });
 }
 
 function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
@@ -87,7 +87,7 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): 
 /** Refuses to rename a sticky unit if the machine with its data cannot run the new one. */
 function strandedHeirs(
   { snapshot, homes, destroyed }: RevisionDraft,
-  { units }: Preview,
+  { units }: PlacementPreview,
 ): string[] {
   return units.flatMap((explanation) => {
     const { unit, status, machines } = explanation;
@@ -127,7 +127,9 @@ function foreignUnits({
     if (template === null || next.units.has(unit.name) || last?.units.has(template) === true)
       continue;
     if (!isClaimedByProject(snapshot, project.name, next.units, unit)) continue;
-    sentences.push(`${unit.name} ${ownerPhrase(unit)}: --adopt takes it over with its template`);
+    sentences.push(
+      `${unit.name} ${describeUnitOwner(unit)}: --adopt takes it over with its template`,
+    );
   }
   for (const { name, current } of due) {
     const template = templateOf(name);
@@ -148,10 +150,10 @@ function beyondBudget(
 ): string | null {
   if (handovers.length === 0 || !next.isNeeded) return null;
   const content = { units: next.units, files: wanted.files };
-  const sizeOf = groupSizes(snapshot, content);
+  const sizeOf = instanceCounter(snapshot, content);
   const phrases = handovers
     .flatMap(({ steps }) => steps)
-    .map((step) => excessPhrase(step, stepBudget(snapshot, content, step, sizeOf)));
+    .map((step) => describeBudgetExcess(step, handoverStepBudget(snapshot, content, step, sizeOf)));
   return phrases.find((phrase) => phrase !== null) ?? null;
 }
 
@@ -165,7 +167,7 @@ function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | nul
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
   // An older leader would stop all renamed units at once, so they count as destroyed.
-  const mayEndAtOnce = first.size > 0 && olderMachines(snapshot, 'checks').length > 0;
+  const mayEndAtOnce = first.size > 0 && machinesTooOldFor(snapshot, 'checks').length > 0;
   const renamed = mayEndAtOnce ? 0 : renamedCount(draft);
   const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
   if (count <= allowed) return null;

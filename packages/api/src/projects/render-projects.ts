@@ -1,9 +1,9 @@
 import {
   groupBy,
-  groupNameOf,
+  templateOrName,
   isRolledOut,
   NotFoundError,
-  olderMachines,
+  machinesTooOldFor,
   unitProgress,
   waitsForTurn,
   wantedRevision,
@@ -55,13 +55,13 @@ export function stuckRollingChanges(
   const changes = (unit: Unit): boolean => unitProgress(snapshot, unit).state === 'changing';
 
   const groups = groupBy([...snapshot.units.values()].filter(isOutside), ({ name }) =>
-    groupNameOf(name),
+    templateOrName(name),
   );
   // Skip groups in which a unit is changing. They are not stuck, and this saves a scheduler model.
   const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
   return [
     ...groupBy(progressOfChangedUnits(snapshot, explainer, halted.flat()), ({ unit }) =>
-      groupNameOf(unit),
+      templateOrName(unit),
     ),
   ]
     .map(([group, units]) => ({ group, ...rolloutStatusOf(snapshot, units) }))
@@ -133,7 +133,7 @@ function summaryOf(
 function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): Status {
   const { leader } = snapshot;
   if (leader === null) return { state: 'rolling', why: 'there is no leader' };
-  if (olderMachines(snapshot, 'projects').includes(leader.machine)) {
+  if (machinesTooOldFor(snapshot, 'projects').includes(leader.machine)) {
     return {
       state: 'stuck',
       why: `the musterd of the leader ${leader.machine} is too old: upgrade it`,

@@ -1,18 +1,18 @@
 import {
-  dueUnits,
-  earlyEnds,
-  groupNameOf,
-  heldUnits,
-  isInOpenChange,
+  dueUnitWrites,
+  planEarlyDestroys,
+  templateOrName,
+  unitsWaitingForOrder,
+  isInUnfinishedChange,
   isRolledOut,
   movesUnderWay,
-  owedRuns,
+  findRolloutBlockers,
   removalProgress,
   rolloutScope,
   unitProgress,
 } from '@muster/core';
 import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
-import { keptNote, outlivesOrder } from '@muster/core/recovery';
+import { keptCopyNote, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
 import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
 import { withFailureDetails } from './failed-runs.ts';
@@ -47,21 +47,21 @@ export function rolloutProgressByUnit(
     rows.set(unit, { unit, to, state, machines: [], reason, isUnderWay: state === 'changing' });
   };
   for (const { name } of toDestroy) {
-    const isKept = outlivesOrder(snapshot, name, revision.createRevision);
-    set(name, 'waiting', isKept ? `it is ${keptNote}` : 'it goes when the others are up', null);
+    const isKept = keptCopyBlocksDestroy(snapshot, name, revision.createRevision);
+    set(name, 'waiting', isKept ? `it is ${keptCopyNote}` : 'it goes when the others are up', null);
   }
   for (const name of destroyed) {
     const { state, reason } = removalProgress(snapshot, name);
     set(name, state === 'done' ? 'done' : 'changing', reason, null);
   }
   if (!isRolledOut(project)) {
-    const { due, blocked } = dueUnits(snapshot, project, revision);
-    addOwedRuns(snapshot, explainer, owedRuns(snapshot, project, revision, scope), rows);
+    const { due, blocked } = dueUnitWrites(snapshot, project, revision);
+    addOwedRuns(snapshot, explainer, findRolloutBlockers(snapshot, project, revision, scope), rows);
     const open = [...rows.values()].filter(
       ({ state, to }) => to !== null && state !== 'done' && state !== 'skipped',
     );
     const notUp = new Set(open.map(({ unit }) => unit));
-    const early = earlyEnds(snapshot, revision, scope, notUp);
+    const early = planEarlyDestroys(snapshot, revision, scope, notUp);
     for (const name of early.going) set(name, 'changing', 'it is the next to be destroyed', null);
     for (const [name, why] of early.waiting) {
       const { state, to = 'launched' } = rows.get(name) ?? {};
@@ -73,12 +73,12 @@ export function rolloutProgressByUnit(
         set(name, 'blocked', `${machine} was cleared for it, but does not take it`, 'launched');
     }
     // Only groups with a unit that is not up count. The others complete their change by themselves.
-    const openGroups = new Set([...notUp].map(groupNameOf));
+    const openGroups = new Set([...notUp].map(templateOrName));
     const onTrial = changed.filter(
-      (unit) => openGroups.has(groupNameOf(unit.name)) && isInOpenChange(snapshot, unit),
+      (unit) => openGroups.has(templateOrName(unit.name)) && isInUnfinishedChange(snapshot, unit),
     );
     const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-    const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+    const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
     for (const { name, desiredState } of due) {
       const first = held.get(name);
       if (first === undefined) set(name, 'changing', 'it is next', desiredState);
@@ -96,7 +96,7 @@ export function rolloutProgressByUnit(
 function addOwedRuns(
   snapshot: ClusterSnapshot,
   explainer: Explainer,
-  owed: ReturnType<typeof owedRuns>,
+  owed: ReturnType<typeof findRolloutBlockers>,
   rows: Map<string, RolloutUnit>,
 ): void {
   const isSkipped = (unit: string): boolean => rows.get(unit)?.state === 'skipped';

@@ -1,10 +1,10 @@
 import {
   groupBy,
-  groupNameOf,
+  templateOrName,
   lastOption,
-  parseIfValid,
+  tryParseUnitFile,
   parseUnitName,
-  storedFacts,
+  unitFactsIn,
   templateOf,
 } from '@muster/core';
 import type { UnitFacts } from '@muster/core';
@@ -22,17 +22,17 @@ interface Member {
 export function sharedDataWarnings(draft: RevisionDraft): (unit: string) => string[] {
   const { snapshot, wanted, next, due, destroyed, predecessors } = draft;
   const project = draft.project.name;
-  if (!due.some(({ name, hash }) => storedFacts(wanted, name, hash).data.length > 0))
+  if (!due.some(({ name, hash }) => unitFactsIn(wanted, name, hash).data.length > 0))
     return () => [];
   const gone = new Set([...destroyed, ...predecessors]);
   const members = new Map<string, Member>();
   for (const { name, hash, desiredState, ...unit } of snapshot.units.values()) {
     if (desiredState === 'inactive' || gone.has(name) || next.units.has(name)) continue;
-    const [facts, text] = [storedFacts(snapshot, name, hash), snapshot.files.get(hash)];
+    const [facts, text] = [unitFactsIn(snapshot, name, hash), snapshot.files.get(hash)];
     members.set(name, { name, project: unit.project?.name ?? null, facts, text });
   }
   for (const [name, { hash, desiredState }] of next.units) {
-    const [facts, text] = [storedFacts(wanted, name, hash), wanted.files.get(hash)];
+    const [facts, text] = [unitFactsIn(wanted, name, hash), wanted.files.get(hash)];
     if (desiredState !== 'inactive') members.set(name, { name, project, facts, text });
   }
   const uses = [...members.values()].flatMap((member) =>
@@ -42,7 +42,7 @@ export function sharedDataWarnings(draft: RevisionDraft): (unit: string) => stri
   const users = new Map(
     [...groupBy(uses, ({ path }) => path)].map(([path, all]) => [
       path,
-      [...groupBy(all, ({ member }) => groupNameOf(member.name)).values()].map(
+      [...groupBy(all, ({ member }) => templateOrName(member.name)).values()].map(
         ([{ member }]) => member,
       ),
     ]),
@@ -52,7 +52,7 @@ export function sharedDataWarnings(draft: RevisionDraft): (unit: string) => stri
     if (unit === undefined) return [];
     return [...new Set(unit.facts.data)].flatMap((path) => {
       const others = (users.get(path) ?? []).filter(
-        (each) => groupNameOf(each.name) !== groupNameOf(unit.name),
+        (each) => templateOrName(each.name) !== templateOrName(unit.name),
       );
       const problems = others
         .slice(0, 20)
@@ -68,7 +68,7 @@ function problemOf(
   path: string,
   members: ReadonlyMap<string, Member>,
 ): string | null {
-  const shared = `${groupNameOf(other.name)} uses ${path} too`;
+  const shared = `${templateOrName(other.name)} uses ${path} too`;
   if (other.project !== unit.project) {
     const owner = other.project === null ? 'no project' : `project ${other.project}`;
     return `${shared}, and belongs to ${owner}: on one machine they would change each other's data`;
@@ -99,7 +99,7 @@ function areTied(a: Member, b: Member, members: ReadonlyMap<string, Member>): bo
 }
 
 function userOf({ name, text }: Member): { readonly name: string; readonly isDynamic: boolean } {
-  const file = parseIfValid(text) ?? { options: [] };
+  const file = tryParseUnitFile(text) ?? { options: [] };
   const isDynamic = /^(?:1|yes|y|true|t|on)$/i.test(
     lastOption(file, 'Service', 'DynamicUser') ?? '',
   );

@@ -2,15 +2,15 @@ import { createHash } from 'node:crypto';
 import {
   changedOptions,
   isActive,
-  lacksCheck,
+  lacksHealthCheck,
   needsRestart,
-  ownerPhrase,
+  describeUnitOwner,
   parseRequirements,
   templateOf,
   UnitFileSyntaxError,
   unitsThatMayBeDown,
 } from '@muster/core';
-import type { DueUnit, Unit, UnitFile } from '@muster/core';
+import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
@@ -83,7 +83,7 @@ export function planId(
 
 function written(
   draft: RevisionDraft,
-  due: DueUnit,
+  due: DueUnitWrite,
   sizes: ReadonlyMap<string, number>,
 ): UnitChangeBody {
   const { snapshot, reader, wanted, next } = draft;
@@ -132,7 +132,7 @@ function written(
     action: 'update',
     options,
     isRestarted: true,
-    ...(lacksCheck(after, name) ? { lacksCheck: true } : {}),
+    ...(lacksHealthCheck(after, name) ? { lacksCheck: true } : {}),
     atOnce,
   };
 }
@@ -184,7 +184,7 @@ function changeByHand(
   }
   if (listed.since > project.written || project.unwritten.includes(name)) return null;
   if (unit === undefined) return 'destroyed by hand';
-  if (unit.project?.name !== project.name) return ownerPhrase(unit);
+  if (unit.project?.name !== project.name) return describeUnitOwner(unit);
   const isLoaded = listed.desiredState === 'inactive' && unit.desiredState === 'loaded';
   const verb = isLoaded ? 'loaded' : handVerbs[unit.desiredState];
   const verbs = [

@@ -3,7 +3,7 @@ import {
   lastOption,
   maxProjectUnits,
   NotFoundError,
-  parseIfValid,
+  tryParseUnitFile,
   parseUnitName,
   serializeUnitFile,
   templateOf,
@@ -76,7 +76,7 @@ function filesThatLoseHomes(
 ): Map<string, string> {
   const texts = new Map<string, string>();
   for (const [name, { hash }] of units) {
-    const file = snapshot.homes.has(name) ? parseIfValid(files.get(hash)) : null;
+    const file = snapshot.homes.has(name) ? tryParseUnitFile(files.get(hash)) : null;
     if (file === null || lastOption(file, 'X-Fleet', 'Sticky') !== null) continue;
     const options = [...file.options, { section: 'X-Fleet', name: 'Sticky', value: 'yes' }];
     texts.set(hash, serializeUnitFile({ options }));

@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Loss } from '@muster/core';
+import type { ClusterSnapshot, MachineLoss } from '@muster/core';
 import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
 
 /** Returns the absent machines that have assignments or a `loss` record, sorted by id. */
@@ -42,7 +42,7 @@ function lastHostname({ hostnames, maintenance }: ClusterSnapshot, id: string): 
   return hostnames?.get(id) ?? (task?.type === 'reboot' ? task.hostname : null) ?? null;
 }
 
-function renderLoss({ isForgotten, hasShutDown, origin }: Loss): AbsentMachineBody['loss'] {
+function renderLoss({ isForgotten, hasShutDown, origin }: MachineLoss): AbsentMachineBody['loss'] {
   return { isForgotten, ...(hasShutDown === undefined ? {} : { hasShutDown }), origin };
 }
 

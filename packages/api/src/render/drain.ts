@@ -1,5 +1,5 @@
 import { movesUnderWay } from '@muster/core';
-import type { ClusterSnapshot, Explainer, MachineTask, UnitDeparture } from '@muster/core';
+import type { ClusterSnapshot, Explainer, MaintenanceTask, DrainDeparture } from '@muster/core';
 import type { DrainBody, MachineBody, MovesBody } from '@muster/protocol';
 
 /** Returns the progress of a machine's drain, or a preview if none has begun. */
@@ -40,7 +40,7 @@ export function machineDrainBlocker(
   return machine.awaySince === null ? null : 'musterd was stopped there';
 }
 
-function unitDrainBlocker(units: readonly UnitDeparture[]): string | null {
+function unitDrainBlocker(units: readonly DrainDeparture[]): string | null {
   const waiting = units.find(({ type }) => type === 'waits');
   return waiting === undefined ? null : `${waiting.unit}: ${waiting.reason ?? ''}`;
 }
@@ -53,7 +53,7 @@ export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
 }
 
 /** Renders a machine's drain or reboot for the list of machines. */
-export function renderMaintenanceTask(task: MachineTask | undefined): MachineBody['task'] {
+export function renderMaintenanceTask(task: MaintenanceTask | undefined): MachineBody['task'] {
   if (task === undefined) return null;
   const { type, state, since, origin } = task;
   return { type, state, since, origin };

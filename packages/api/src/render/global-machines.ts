@@ -1,6 +1,6 @@
 import { knowsFeature, metadataMismatch, podmanMismatch } from '@muster/core';
 import type { ClusterSnapshot, Machine, Requirements } from '@muster/core';
-import { architectureMismatch, unknownFileSupport } from '@muster/core/files';
+import { architectureMismatch, whyFilesMayBeUnsupported } from '@muster/core/files';
 import { haproxyMismatch } from '@muster/core/routes';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 
@@ -24,7 +24,10 @@ export function* matchingMachines(
     const { machineId, files } = constraints;
     const { architecture } = machine;
     const support = { knowsFiles: knowsFeature(machine, 'files'), architecture };
-    if ((architectureMismatch(files, architecture) ?? unknownFileSupport(files, support)) !== null)
+    if (
+      (architectureMismatch(files, architecture) ?? whyFilesMayBeUnsupported(files, support)) !==
+      null
+    )
       continue;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;

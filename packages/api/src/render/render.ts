@@ -1,16 +1,16 @@
 import {
   activityOf,
-  amountOn,
+  amountOnMachine,
   capacityOf,
   conditionOf,
-  exitText,
+  formatProcessExit,
   factsOf,
-  failurePhrase,
-  heldBackNote,
-  olderMachines,
-  parseIfValid,
-  storedFacts,
-  takesNoUnits,
+  describeUnitProblems,
+  describeHaltedChange,
+  machinesTooOldFor,
+  tryParseUnitFile,
+  unitFactsIn,
+  isCordonedOrDraining,
 } from '@muster/core';
 import type {
   Assignment,
@@ -19,7 +19,7 @@ import type {
   Feature,
   Leader,
   Machine,
-  Need,
+  ResourceNeed,
   Unit,
   UnitDetail,
   UnitFacts,
@@ -27,7 +27,7 @@ import type {
 } from '@muster/core';
 import type {
   ClusterBody,
-  FailuresBody,
+  RescheduleFailuresBody,
   MachineBody,
   UnitBody,
   UnitDetailBody,
@@ -50,7 +50,7 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   const bodies: UnitBody[] = [];
   for (const unit of snapshot.units.values()) {
     const text = snapshot.files.get(unit.hash) ?? null;
-    const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
+    const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
     const body = renderUnit(recordsInSnapshot(snapshot, unit), { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
@@ -59,7 +59,10 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   return bodies.sort((a, b) => compare(a.name, b.name));
 }
 
-function failuresIn({ placements, files }: ClusterSnapshot, unit: Unit): FailuresBody | null {
+function failuresIn(
+  { placements, files }: ClusterSnapshot,
+  unit: Unit,
+): RescheduleFailuresBody | null {
   const failures = placements.get(unit.name)?.failures ?? null;
   return renderRescheduleFailures(unit, files.get(unit.hash) ?? null, failures);
 }
@@ -127,11 +130,11 @@ export function renderUnitDetail(detail: UnitDetail): UnitDetailBody {
   return {
     ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
     file: detail.file,
-    options: parseIfValid(text)?.options ?? [],
+    options: tryParseUnitFile(text)?.options ?? [],
     assignments: [...assignments.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map((assignment) => {
-        const heldBack = heldBackNote(detail.change, unit, assignment);
+        const heldBack = describeHaltedChange(detail.change, unit, assignment);
         return { ...renderAssignment(assignment), ...(heldBack === null ? {} : { heldBack }) };
       }),
     states: [...states.values()]
@@ -165,7 +168,7 @@ export function renderStates(
         renderState(state, assignment, {
           unit: stored,
           failures: stored === null ? null : failuresIn(snapshot, stored),
-          facts: storedFacts(snapshot, unit, state.hash),
+          facts: unitFactsIn(snapshot, unit, state.hash),
         }),
       );
     }
@@ -175,7 +178,7 @@ export function renderStates(
 
 interface StateContext {
   readonly unit: Unit | null;
-  readonly failures: FailuresBody | null;
+  readonly failures: RescheduleFailuresBody | null;
   readonly facts: UnitFacts;
 }
 
@@ -203,7 +206,7 @@ function renderState(
     activeState,
     subState,
     result,
-    exit: exit === undefined ? null : { ...exit, text: exitText(exit) },
+    exit: exit === undefined ? null : { ...exit, text: formatProcessExit(exit) },
     flapping,
     ...(state.check === undefined ? {} : { check: state.check }),
     ...(state.crash === undefined ? {} : { crash: state.crash }),
@@ -213,7 +216,7 @@ function renderState(
     ...(state.fetching === undefined ? {} : { fetching: state.fetching }),
     problem,
     ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
-    failure: failurePhrase(state, failures),
+    failure: describeUnitProblems(state, failures),
     since,
     hash,
     isCurrent,
@@ -287,7 +290,8 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     counts: {
       machines: machines.length,
       away: machines.filter(({ awaySince }) => awaySince !== null).length,
-      closed: machines.filter(({ id }) => takesNoUnits(snapshot.maintenance.get(id))).length,
+      closed: machines.filter(({ id }) => isCordonedOrDraining(snapshot.maintenance.get(id)))
+        .length,
       units,
       assignments: [...snapshot.assignments.values()].reduce((sum, { size }) => sum + size, 0),
       states,
@@ -320,7 +324,7 @@ function renderOlder(
   snapshot: ClusterSnapshot,
 ): Pick<ClusterBody, 'olderMachines' | 'ignoredByOlder'> {
   const feature = newestFeature(snapshot);
-  const older = feature === null ? [] : olderMachines(snapshot, feature);
+  const older = feature === null ? [] : machinesTooOldFor(snapshot, feature);
   if (older.length === 0) return {};
   if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
@@ -334,9 +338,9 @@ function renderOlder(
 function newestFeature(snapshot: ClusterSnapshot): Feature | null {
   const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
-    storedFacts(snapshot, name, hash).checksOption !== undefined;
+    unitFactsIn(snapshot, name, hash).checksOption !== undefined;
   // Scan all units only if there is a musterd too old for health checks.
-  if (olderMachines(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
+  if (machinesTooOldFor(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
     return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';
   if (homes.size > 0 || credentials.size > 0) return 'sticky';
@@ -364,7 +368,7 @@ function allocatedByMachine({
     for (const { machine, hash } of byMachine.values()) {
       const sum = sums.get(machine);
       if (sum === undefined) continue;
-      for (const need of storedFacts({ files }, name, hash).needs) sum.add(need);
+      for (const need of unitFactsIn({ files }, name, hash).needs) sum.add(need);
     }
   }
   return new Map([...sums].map(([id, sum]) => [id, sum.body()]));
@@ -378,8 +382,8 @@ class AllocatedSum {
     this.#total = capacityOf(capacity);
   }
 
-  add(need: Need): void {
-    this.#sum[need.kind] += amountOn(this.#total, need);
+  add(need: ResourceNeed): void {
+    this.#sum[need.kind] += amountOnMachine(this.#total, need);
   }
 
   body(): MachineBody['promised'] {

@@ -1,13 +1,18 @@
-import { failurePhrase } from '@muster/core';
+import { describeUnitProblems } from '@muster/core';
 import type { Unit, UnitState } from '@muster/core';
-import type { FailuresBody } from '@muster/protocol';
+import type { RescheduleFailuresBody } from '@muster/protocol';
 import { state as up } from '../testing/active-unit.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';
 
 const failed: Partial<UnitState> = { activeState: 'failed', subState: 'failed' };
-const twice: FailuresBody = { attempts: 2, limit: 2, isExhausted: true, machines: ['m1', 'm2'] };
+const twice: RescheduleFailuresBody = {
+  attempts: 2,
+  limit: 2,
+  isExhausted: true,
+  machines: ['m1', 'm2'],
+};
 
-test.each<[what: string, Partial<UnitState>, FailuresBody | null, string | null]>([
+test.each<[what: string, Partial<UnitState>, RescheduleFailuresBody | null, string | null]>([
   ['it is up', {}, null, null],
   ['it is up although it failed before', {}, twice, null],
   [
@@ -55,7 +60,7 @@ test.each<[what: string, Partial<UnitState>, FailuresBody | null, string | null]
   ],
   ['it is on its way', { activeState: 'activating', result: null }, null, null],
 ])('%s', (_, change, failures, expected) => {
-  expect(failurePhrase({ ...up, ...change }, failures)).toBe(expected);
+  expect(describeUnitProblems({ ...up, ...change }, failures)).toBe(expected);
 });
 
 const unit: Unit = {

@@ -1,6 +1,6 @@
 import { factsOf } from '@muster/core';
 import type { PlacementFailures, Unit } from '@muster/core';
-import type { FailuresBody } from '@muster/protocol';
+import type { RescheduleFailuresBody } from '@muster/protocol';
 
 /**
  * Returns the stored failures of a unit with `Reschedule=`, and the limit from its unit file.
@@ -10,7 +10,7 @@ export function renderRescheduleFailures(
   unit: Unit,
   text: string | null,
   failures: PlacementFailures | null,
-): FailuresBody | null {
+): RescheduleFailuresBody | null {
   if (failures === null || failures.unitRevision !== unit.modRevision) return null;
   const { attempts, machines } = failures;
   const limit = factsOf(unit.name, text).requirements.reschedule?.limit ?? 0;

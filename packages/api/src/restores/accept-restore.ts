@@ -1,5 +1,5 @@
-import { some } from '@muster/core';
-import { startsUnit } from '@muster/core/recovery';
+import { shortList } from '@muster/core';
+import { startsAfterAcceptance } from '@muster/core/recovery';
 import type { AcceptRestoreRequest, RestoreAcceptedBody, RestoreBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -35,10 +35,10 @@ function assertNoWorse(
 ): void {
   const [lost, starting] = [new Set(seen.missing), new Set(seen.starting)];
   const gone = missing.filter((id) => !lost.has(id)).map((id) => hostnames[id] ?? id);
-  if (gone.length > 0) throw stale(`more machines are missing by now: ${some(gone)}`);
-  const more = copies.filter((copy) => startsUnit(copy) && !starting.has(copy.unit));
+  if (gone.length > 0) throw stale(`more machines are missing by now: ${shortList(gone)}`);
+  const more = copies.filter((copy) => startsAfterAcceptance(copy) && !starting.has(copy.unit));
   if (more.length > 0)
-    throw stale(`more units would start by now: ${some(more.map(({ unit }) => unit))}`);
+    throw stale(`more units would start by now: ${shortList(more.map(({ unit }) => unit))}`);
 }
 
 function stale(why: string): HttpError {

@@ -1,4 +1,4 @@
-import { isReleased, keptCopiesOf } from '@muster/core/recovery';
+import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopiesReleasedBody, KeptFilesBody } from '@muster/protocol';
 import {
   acceptRestoreRequest,
@@ -50,7 +50,7 @@ async function postRelease(exchange: HttpExchange, context: ApiContext): Promise
     keptCopiesOf(snapshot, unit).filter((copy) => copy.machine === machine),
   );
   addAuditUnits(exchange.req, [...new Set(kept.map(({ unit }) => unit))]);
-  const due = [...new Set(kept)].filter((copy) => !isReleased(snapshot, copy));
+  const due = [...new Set(kept)].filter((copy) => !isKeptCopyReleased(snapshot, copy));
   await units.releaseKept(due.map(({ unit, machine }) => ({ unit, machine, origin })));
   const body: KeptCopiesReleasedBody = {
     copies: kept.map(({ unit, machine }) => ({ unit, machine })),

@@ -1,21 +1,22 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
-  isHeld,
+  isRestorePending,
   keptCopiesOf,
-  previewAcceptance,
-  strayAddresses,
+  previewRestoreAcceptance,
+  strayMachineAddresses,
   twoClustersRemedy,
 } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
-import type { ServerSource } from '../http/context.ts';
+import type { ServerHealthSource } from '../http/context.ts';
 
 const surveyLimitMs = 5000;
 
 /** @param refusal - why the restore cannot be accepted now, or null */
 export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): RestoreBody {
   const { revision, restore, machines } = snapshot;
-  const { missing, cordoned, rollouts, rolling, undone, ...preview } = previewAcceptance(snapshot);
+  const { missing, cordoned, rollouts, rolling, undone, ...preview } =
+    previewRestoreAcceptance(snapshot);
   const copies = preview.copies.map((copy): RestoreBody['copies'][number] => {
     const own = keptCopiesOf(snapshot, copy.unit).find(({ machine }) => machine === copy.machine);
     if (own === undefined) return copy;
@@ -38,19 +39,19 @@ export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null)
     ...(rolling.length === 0 ? {} : { rolling }),
     ...(undone.length === 0 ? {} : { undone }),
   };
-  if (isHeld(restore)) return { ...common, copies, missing, ...underWay, refusal };
+  if (isRestorePending(restore)) return { ...common, copies, missing, ...underWay, refusal };
   const kept = copies.filter((copy) => copy.kept !== undefined);
   return { ...common, copies: kept, missing: [], cordoned: [], rollouts: [], refusal: null };
 }
 
 /** Returns a refusal if a second copy of the cluster is running, and otherwise null. */
 export async function restoreAcceptanceBlocker(
-  servers: ServerSource | undefined,
+  servers: ServerHealthSource | undefined,
 ): Promise<string | null> {
   const survey = await servers?.recent(surveyLimitMs);
   const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
-  const addresses = strayAddresses(reports, 'two-clusters');
+  const addresses = strayMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return null;
   const remedy = twoClustersRemedy(reports[0]?.address ?? 'ADDRESS');
-  return `another copy of this cluster works on ${some(addresses)}, so units would run twice. ${remedy}`;
+  return `another copy of this cluster works on ${shortList(addresses)}, so units would run twice. ${remedy}`;
 }

@@ -1,15 +1,15 @@
 import {
-  dueUnits,
+  dueUnitWrites,
   firstFewSentences,
   isRolledOut,
   parseUnitName,
-  storedFacts,
+  unitFactsIn,
   wantedRevision,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { findProxy, haproxyMismatch, hostUses, routeKey } from '@muster/core/routes';
-import type { HostClaim, HostUse } from '@muster/core/routes';
+import { findProxy, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
+import type { HostClaim, RouteHostRef } from '@muster/core/routes';
 import { matchingMachines } from '../render/global-machines.ts';
 import { concernsRoutes, routingChangeOfRevision } from './routing-change.ts';
 import type { RoutingChange, UnitToStore } from './routing-change.ts';
@@ -32,7 +32,7 @@ export function decideRouteHostClaim(
 ): ClaimDecision {
   if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
   const coming = unitsOfRollouts(snapshot, change.project);
-  const uses = [...[...hostUses(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
+  const uses = [...[...routeHostRefs(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
   const { owners, refusals } = decideHosts(
     snapshot,
     change,
@@ -52,24 +52,24 @@ function unitsOfRollouts(snapshot: ClusterSnapshot, except: string | undefined):
   return [...snapshot.projects.values()].flatMap((project) => {
     const revision = wantedRevision(snapshot, project);
     if (revision === null || project.name === except || isRolledOut(project)) return [];
-    const { due } = dueUnits(snapshot, project, revision);
+    const { due } = dueUnitWrites(snapshot, project, revision);
     return routingChangeOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
   });
 }
 
-function usesOf({ name: unit, project, facts }: UnitToStore): HostUse[] {
+function usesOf({ name: unit, project, facts }: UnitToStore): RouteHostRef[] {
   return (facts.routing.routes ?? []).map((route) => ({ ...route, unit, project, source: 'unit' }));
 }
 
 /** Maps each route host to the uses that own it. An adopted unit's uses go to its new project. */
 function ownedUses(
   snapshot: ClusterSnapshot,
-  uses: readonly HostUse[],
+  uses: readonly RouteHostRef[],
   coming: readonly UnitToStore[],
   change: RoutingChange,
-): Map<string, HostUse[]> {
+): Map<string, RouteHostRef[]> {
   const next = new Map([...coming, ...change.units].map(({ name, project }) => [name, project]));
-  const ownerOf = ({ unit, host, project, source }: HostUse): HostUse['project'] => {
+  const ownerOf = ({ unit, host, project, source }: RouteHostRef): RouteHostRef['project'] => {
     const stored = snapshot.units.get(unit);
     if (stored === undefined && project !== undefined) return project;
     const owner = next.has(unit) ? next.get(unit) : stored && (stored.project?.name ?? null);
@@ -79,7 +79,7 @@ function ownedUses(
     // A destroyed unit's copy is about to end and owns nothing, unless it is kept since a restore.
     return keptCopiesOf(snapshot, unit).length > 0 ? snapshot.routes.get(host)?.project : undefined;
   };
-  const byHost = new Map<string, HostUse[]>();
+  const byHost = new Map<string, RouteHostRef[]>();
   for (const use of uses) {
     const [project, known] = [ownerOf(use), byHost.get(use.host) ?? []];
     // One use for each owner is enough.
@@ -92,7 +92,7 @@ function ownedUses(
 function decideHosts(
   snapshot: ClusterSnapshot,
   { units }: RoutingChange,
-  owned: ReadonlyMap<string, readonly HostUse[]>,
+  owned: ReadonlyMap<string, readonly RouteHostRef[]>,
 ): ClaimDecision {
   const owners = new Map<string, string | null>();
   const taken = new Map(owned);
@@ -111,14 +111,14 @@ function decideHosts(
   return { owners, refusals: firstFewSentences([...refusals.values()], (each) => each) };
 }
 
-function isStored(snapshot: ClusterSnapshot, { unit, host, project }: HostUse): boolean {
+function isStored(snapshot: ClusterSnapshot, { unit, host, project }: RouteHostRef): boolean {
   const stored = snapshot.units.get(unit);
   if (stored === undefined || (stored.project?.name ?? null) !== project) return false;
-  const { routes = [] } = storedFacts(snapshot, unit, stored.hash).routing;
+  const { routes = [] } = unitFactsIn(snapshot, unit, stored.hash).routing;
   return routes.some((route) => route.host === host);
 }
 
-function belongsTo({ project, unit, source }: HostUse): string {
+function belongsTo({ project, unit, source }: RouteHostRef): string {
   const owner = project === null ? 'the units outside of projects' : `project ${project}`;
   if (source === 'copy' || source === 'rollback')
     return `belongs to ${owner} while ${unit} may run with an earlier file: wait until its change is complete, or destroy it`;
@@ -139,7 +139,7 @@ function secondProxy(
   const added = wanted.findLast((name) => findProxy(snapshot, [name]) === null);
   if (added === undefined) return null;
   const stored = [...snapshot.units.values()].map(({ name, hash }) => {
-    return { name, facts: storedFacts(snapshot, name, hash) };
+    return { name, facts: unitFactsIn(snapshot, name, hash) };
   });
   const replaced = replacedUnitNames(change);
   const staying = proxiesIn([...stored, ...coming]).filter((name) => !replaced.has(name));
@@ -155,8 +155,8 @@ export function replacedUnitNames({ units, destroyed }: RoutingChange): Readonly
   return new Set([...units.map(({ name }) => name), ...destroyed]);
 }
 
-function tooManyRoutes(uses: readonly HostUse[], change: RoutingChange): string | null {
-  const count = (some: readonly HostUse[]): number => new Set(some.map(routeKey)).size;
+function tooManyRoutes(uses: readonly RouteHostRef[], change: RoutingChange): string | null {
+  const count = (some: readonly RouteHostRef[]): number => new Set(some.map(routeKey)).size;
   const replaced = replacedUnitNames(change);
   const before = uses.filter(({ source }) => source === 'unit' || source === 'template');
   const staying = before.filter(({ unit }) => !replaced.has(unit));

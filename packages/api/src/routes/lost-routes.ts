@@ -1,6 +1,6 @@
-import { some, storedFacts } from '@muster/core';
+import { shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { proxyCredentials, routeKey } from '@muster/core/routes';
+import { proxyCredentialPrefixes, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { RoutingChange, UnitToStore } from './routing-change.ts';
@@ -13,7 +13,7 @@ export function lostRouteWarnings(
   const stored = (name: string): UnitToStore[] => {
     const unit = snapshot.units.get(name);
     if (unit?.desiredState !== 'launched') return [];
-    const facts = storedFacts(snapshot, name, unit.hash);
+    const facts = unitFactsIn(snapshot, name, unit.hash);
     return [{ name, project: unit.project?.name ?? null, desiredState: 'launched', facts }];
   };
   const changed = replacedUnitNames(change);
@@ -38,11 +38,11 @@ export function lostRouteWarnings(
     const guarded = hostsOf(routesOf(unit)).filter((host) => hasDirectives(snapshot, host));
     const orphans = unit.facts.routing.proxy && !hasProxy ? hostsWithOwners(after) : [];
     return [
-      lost.length > 0 && `no unit serves ${some(lost.map(nameOf))} any more`,
+      lost.length > 0 && `no unit serves ${shortList(lost.map(nameOf))} any more`,
       open.length > 0 &&
         guarded.length > 0 &&
-        `${some(guarded.map((host) => proxyCredentials.directives + host))} does not apply to ${some(open)}, so a password or access list in it does not either: set ${proxyCredentials.directives}${open[0]} first`,
-      orphans.length > 0 && `no proxy is left to serve ${some(orphans)}`,
+        `${shortList(guarded.map((host) => proxyCredentialPrefixes.directives + host))} does not apply to ${shortList(open)}, so a password or access list in it does not either: set ${proxyCredentialPrefixes.directives}${open[0]} first`,
+      orphans.length > 0 && `no proxy is left to serve ${shortList(orphans)}`,
     ].filter((warning) => warning !== false);
   };
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
@@ -70,5 +70,5 @@ function hostsWithOwners(units: readonly UnitToStore[]): string[] {
 }
 
 function hasDirectives({ credentials }: ClusterSnapshot, host: string): boolean {
-  return credentials.has(proxyCredentials.directives + host);
+  return credentials.has(proxyCredentialPrefixes.directives + host);
 }

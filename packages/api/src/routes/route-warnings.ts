@@ -1,4 +1,4 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { certificateFinder, findProxy } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
@@ -22,7 +22,7 @@ export function routeWarnings(
     const hosts = [...new Set(secure.map(({ host }) => host))].filter(
       (host) => !certificateOf(host),
     );
-    const subject = hosts.length > 1 ? `each of ${some(hosts)}` : hosts[0];
+    const subject = hosts.length > 1 ? `each of ${shortList(hosts)}` : hosts[0];
     if (unserved !== null) warnings.set(name, unserved);
     else if (subject !== undefined)
       warnings.set(

@@ -1,5 +1,5 @@
-import { factsOf, storedFacts } from '@muster/core';
-import type { DesiredState, DueUnit, UnitFacts, UnitWrite } from '@muster/core';
+import { factsOf, unitFactsIn } from '@muster/core';
+import type { DesiredState, DueUnitWrite, UnitFacts, UnitWrite } from '@muster/core';
 
 /** A unit as it is about to be stored. */
 export interface UnitToStore {
@@ -30,12 +30,12 @@ export function routingChangeOfWrites(writes: readonly UnitWrite[]): RoutingChan
 export function routingChangeOfRevision(draft: {
   readonly project: { readonly name: string };
   readonly wanted: { readonly files: ReadonlyMap<string, string> };
-  readonly due: readonly DueUnit[];
+  readonly due: readonly DueUnitWrite[];
   readonly destroyed: readonly string[];
 }): RoutingChange {
   const project = draft.project.name;
   const units = draft.due.map(({ name, hash, desiredState }) => {
-    return { name, project, desiredState, facts: storedFacts(draft.wanted, name, hash) };
+    return { name, project, desiredState, facts: unitFactsIn(draft.wanted, name, hash) };
   });
   return { units, destroyed: draft.destroyed, project };
 }

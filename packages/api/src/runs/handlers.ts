@@ -1,5 +1,5 @@
 import { InvalidInputError } from '@muster/core';
-import type { RunRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
 import { localRunsQuery, runQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
@@ -88,7 +88,7 @@ function serve(exchange: HttpExchange, open: OpenRun): Promise<void> {
   });
 }
 
-function auditFields({ id, unit, work, attachOnly }: RunRequest): object {
+function auditFields({ id, unit, work, attachOnly }: ExecRequest): object {
   const fields = { run: id, units: [unit], work: work.type, attachOnly };
   if (work.type !== 'command') return fields;
   const text = JSON.stringify(work.words);
@@ -98,7 +98,7 @@ function auditFields({ id, unit, work, attachOnly }: RunRequest): object {
 }
 
 /** Returns only the program's name, because readers see it and the rest may contain secrets. */
-function programOf({ work }: RunRequest): string | null {
+function programOf({ work }: ExecRequest): string | null {
   if (work.type !== 'command') return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];
   return program.slice(0, maxProgramLength) || 'env';

@@ -1,7 +1,7 @@
 import { ApiError, isTooOld, openRemoteRun } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { RunRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { findPeerApiUrl, peerUnreachableError } from '../http/peers.ts';
@@ -10,7 +10,7 @@ export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner
   readonly self: { readonly machineId: string };
 }
 
-export type OpenRun = (request: RunRequest) => Promise<RemoteRun>;
+export type OpenRun = (request: ExecRequest) => Promise<RemoteRun>;
 
 export async function peerClientOf(
   { peers, units }: RunContext,

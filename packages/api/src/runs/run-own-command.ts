@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { ApiError } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { RunResult } from '@muster/core';
+import type { ExecResult } from '@muster/core';
 import { chooseCopyForRun } from './choose-place.ts';
 import { connectToRunner } from './reach-runner.ts';
 import type { RunContext } from './reach-runner.ts';
@@ -19,7 +19,7 @@ export interface OwnCommand {
  * Runs a loaded unit's own command in a transient copy on the unit's machine, and never rejects. No
  * event is recorded, and the output is dropped, because it may quote credentials.
  */
-export async function runOwnCommand(context: RunContext, command: OwnCommand): Promise<RunResult> {
+export async function runOwnCommand(context: RunContext, command: OwnCommand): Promise<ExecResult> {
   const { input, timeoutMs, signal } = command;
   const over = new AbortController();
   signal.addEventListener('abort', () => over.abort(), { signal: over.signal });

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { RemoteRun, RunChannel } from '@muster/client';
-import { InvalidInputError, messageOf, RunRefusedError } from '@muster/core';
+import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
 import { runRequest, windowSize } from '@muster/protocol/schemas/run-schemas';
 import { httpStatusOfError } from '../http/exchange.ts';
 import { parseJson } from '../http/request-body.ts';
@@ -60,7 +60,7 @@ async function answerOpen(
     const { status, code } = error instanceof ApiError ? error : httpStatusOfError(error);
     const message = messageOf(error);
     channel.send('refused', {
-      status: error instanceof RunRefusedError ? 409 : status,
+      status: error instanceof ExecRefusedError ? 409 : status,
       code,
       message,
     });

@@ -1,5 +1,5 @@
-import { countVotes } from '@muster/core/recovery';
-import type { TurnPlan } from '@muster/core/recovery';
+import { quorumStatusOf } from '@muster/core/recovery';
+import type { MaintenanceTurnPlan } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -26,7 +26,7 @@ export function serverHandlers({
       GET: async ({ res }) => {
         const survey = (await servers?.look()) ?? { servers: [] };
         const isManaged = servers?.isManaged ?? false;
-        sendJson(res, 200, { isManaged, votes: countVotes(survey), servers: survey.servers });
+        sendJson(res, 200, { isManaged, votes: quorumStatusOf(survey), servers: survey.servers });
       },
     },
     '/v1/servers/maintenance': {
@@ -45,7 +45,7 @@ export function serverHandlers({
 
 const states = { give: 'due', end: 'due', busy: 'working' } as const;
 
-function renderPlan(plan: TurnPlan): EtcdMaintenanceBody {
+function renderPlan(plan: MaintenanceTurnPlan): EtcdMaintenanceBody {
   if (plan.type === 'rest') return { next: null };
   const { machine, work } = plan;
   if ('why' in plan) return { next: { machine, work, state: plan.type, why: plan.why } };

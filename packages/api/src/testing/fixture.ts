@@ -4,7 +4,7 @@ import { request } from 'node:http';
 import type { IncomingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { Inspector, Log } from '@muster/core';
+import type { UnitInspector, Log } from '@muster/core';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
@@ -169,7 +169,7 @@ function bytesOf(body: unknown, isJson: boolean): Buffer | string | undefined {
   return typeof body === 'string' || Buffer.isBuffer(body) ? body : undefined;
 }
 
-const silentInspector: Inspector = {
+const silentInspector: UnitInspector = {
   status: async (unit) => `● ${unit}\n`,
   use: async () => [],
   journal: async function* (unit) {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
 import { makeManifest, selectedFiles } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, Selection, TreeStore } from '@muster/core/files';
+import type { Digest, FileStream, Manifest, FileSelection, TreeStore } from '@muster/core/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { openTreeStore, packFiles } from '../../../files/src/index.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
@@ -57,7 +57,7 @@ export class TestKeepers {
     const [source, target] = [this.storeOf(from), this.storeOf(to)];
     const manifest = await source.manifest(digest);
     if (manifest === null) throw new Error(`${from} cannot give ${to} the tree`);
-    const open = async (selection: Selection): Promise<FileStream> => {
+    const open = async (selection: FileSelection): Promise<FileStream> => {
       return { selection, chunks: source.send(digest, selection) };
     };
     await target.add(manifest, open, { signal: new AbortController().signal });
@@ -118,7 +118,7 @@ export class TestTree {
     this.digest = this.manifest.digest;
   }
 
-  stream(selection: Selection): FileStream {
+  stream(selection: FileSelection): FileStream {
     const files = selectedFiles(this.manifest, selection);
     const chunks = packFiles(files, (file) => [Buffer.from(this.#contents[file.path] ?? '')]);
     return { selection, chunks };

@@ -1,18 +1,18 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { PassThrough } from 'node:stream';
-import { RunRefusedError } from '@muster/core';
-import type { RunHandle, Runner, RunRequest, RunResult } from '@muster/core';
+import { ExecRefusedError } from '@muster/core';
+import type { ExecHandle, ExecRunner, ExecRequest, ExecResult } from '@muster/core';
 
 /** This runner starts child processes instead of units. A unit's own command is `grep -q alarm`. */
-export class ProcessRunner implements Runner {
-  readonly requests: RunRequest[] = [];
+export class ProcessRunner implements ExecRunner {
+  readonly requests: ExecRequest[] = [];
   /** This lists what callers have done with their handles, except for writes. */
   readonly calls: string[] = [];
-  readonly #runs = new Map<string, () => RunHandle>();
-  readonly #running = new Map<RunRequest, () => void>();
+  readonly #runs = new Map<string, () => ExecHandle>();
+  readonly #running = new Map<ExecRequest, () => void>();
 
-  async open(request: RunRequest): Promise<RunHandle> {
+  async open(request: ExecRequest): Promise<ExecHandle> {
     const attach = this.#runs.get(request.id) ?? this.#start(request);
     this.#runs.set(request.id, attach);
     this.requests.push(request);
@@ -25,15 +25,15 @@ export class ProcessRunner implements Runner {
     return found.map(() => 'copy.service');
   }
 
-  #start(request: RunRequest): () => RunHandle {
+  #start(request: ExecRequest): () => ExecHandle {
     const { work, nohup, attachOnly } = request;
-    if (attachOnly === true) throw new RunRefusedError('unknown-run', 'there is no such run');
-    if (work.type === 'job') throw new RunRefusedError('not-runnable', 'this is no job');
+    if (attachOnly === true) throw new ExecRefusedError('unknown-run', 'there is no such run');
+    if (work.type === 'job') throw new ExecRefusedError('not-runnable', 'this is no job');
     const [program = '', ...words] = work.type === 'command' ? work.words : ['grep', '-q', 'alarm'];
     const child = spawn(program, words);
     this.#running.set(request, () => child.kill());
     child.stdin.on('error', () => {});
-    const result = new Promise<RunResult>((resolve) => {
+    const result = new Promise<ExecResult>((resolve) => {
       child.once('close', (code, signal) => {
         this.#running.delete(request);
         const status = signal === null ? (code ?? 0) : constants.signals[signal];

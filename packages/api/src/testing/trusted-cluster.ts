@@ -16,10 +16,10 @@ import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import {
   createAuthorities,
-  foundCluster,
+  storeClusterAuthorities,
   issueFirstServer,
 } from '../../../trust/src/certificates.ts';
-import { anyMachineName } from '../../../trust/src/names.ts';
+import { anyMachineDnsName } from '../../../trust/src/names.ts';
 import type { MachineHooks } from '../access/cluster-access.ts';
 import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
@@ -67,7 +67,7 @@ export class TrustedCluster {
     const server = { key, machine: { id: firstId, hostname: 'm1', address: '127.0.0.1' } };
     const authorities = await createAuthorities('m1', now);
     const origin = { by: 'root@m1', at: now };
-    await foundCluster(cluster.registry.access, authorities, { ...server, origin });
+    await storeClusterAuthorities(cluster.registry.access, authorities, { ...server, origin });
     const { ca, cert } = await issueFirstServer(authorities, { ...server, now });
     cluster.first = await cluster.serve(firstId, 'server', { ca, cert, key });
     return cluster;
@@ -79,7 +79,7 @@ export class TrustedCluster {
   }
 
   client(tls: ClientTls, { url } = this.first): ApiClient {
-    return createApiClient({ endpoint: url, tls: { ...tls, servername: anyMachineName } });
+    return createApiClient({ endpoint: url, tls: { ...tls, servername: anyMachineDnsName } });
   }
 
   async confine(project: string): Promise<void> {
@@ -160,7 +160,7 @@ export class TrustedCluster {
 /** Sends a request without a body over TLS, and returns the status of the response. */
 export function statusAt(url: string, options: RequestOptions): Promise<number> {
   return new Promise((resolve, reject) => {
-    request(url, { agent: false, servername: anyMachineName, ...options }, (res) => {
+    request(url, { agent: false, servername: anyMachineDnsName, ...options }, (res) => {
       resolve(res.statusCode ?? 0);
       // A stream has no end. After any other response, an agent can use the connection again.
       if (res.headers['content-length'] === undefined) res.destroy();

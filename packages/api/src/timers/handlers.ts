@@ -1,4 +1,10 @@
-import { failureText, hasRunFailed, parseUnitName, storedFacts, timerHistory } from '@muster/core';
+import {
+  formatUnitFailure,
+  hasTimerRunFailed,
+  parseUnitName,
+  unitFactsIn,
+  timerHistory,
+} from '@muster/core';
 import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
@@ -31,7 +37,7 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
     return {
       unit: name,
       machine,
-      activates: storedFacts(snapshot, name, hash).triggered,
+      activates: unitFactsIn(snapshot, name, hash).triggered,
       next: state?.timer?.next ?? null,
       last: history?.last ?? state?.timer?.last ?? null,
       run: run === undefined ? null : renderRun(name, run),
@@ -45,6 +51,6 @@ function renderRun(unit: string, run: TimerRun & { readonly machine: string }): 
     at,
     machine,
     result,
-    failure: hasRunFailed(run) ? failureText(unit, result, exit) : null,
+    failure: hasTimerRunFailed(run) ? formatUnitFailure(unit, result, exit) : null,
   };
 }

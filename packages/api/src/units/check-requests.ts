@@ -1,7 +1,7 @@
 import {
   factsOf,
   hashUnitFile,
-  OptionTotal,
+  OptionSizeLimiter,
   parseUnitFile,
   parseUnitName,
   serializeUnitFile,
@@ -38,8 +38,8 @@ export class UnitFileReader {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
   /** The cached results, by text and then by unit name or the key from `likenessOf`. */
   readonly #checked = new Map<string, Map<string, CheckedContent>>();
-  readonly #ofFiles = new OptionTotal('files');
-  readonly #ofUnits = new OptionTotal('units');
+  readonly #ofFiles = new OptionSizeLimiter('files');
+  readonly #ofUnits = new OptionSizeLimiter('units');
 
   read(text: string): Parsed | UnitFileSyntaxError {
     const known = this.#parsed.get(text);
@@ -66,7 +66,7 @@ export class UnitFileReader {
   }
 }
 
-function count(total: OptionTotal, parsed: Parsed | UnitFileSyntaxError): void {
+function count(total: OptionSizeLimiter, parsed: Parsed | UnitFileSyntaxError): void {
   const excess = parsed instanceof UnitFileSyntaxError ? null : total.add(parsed.file.options);
   if (excess !== null) throw new HttpError(413, 'too-large', excess);
 }

@@ -1,18 +1,18 @@
 import {
-  countOnMachines,
-  countRestart,
+  bumpMachineCounters,
+  bumpRestartCounter,
   endsWhenDone,
   factsOf,
-  keptRerun,
-  parseIfValid,
+  carryOverRerun,
+  tryParseUnitFile,
 } from '@muster/core';
 import type {
-  Change,
+  RollingChange,
   ChangeFailure,
   DesiredState,
   Origin,
   Unit,
-  UnitCounts,
+  RestartCounters,
   UnitWrite,
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
@@ -69,8 +69,8 @@ export interface UnitWriteContext {
   readonly templateProject?: Unit['project'];
   /** Where the unit runs now. It is `noPlacements` unless `needsPlacements` is true. */
   readonly placements: UnitPlacements;
-  /** The records of rolling changes, by `Change.name`. */
-  readonly changes: ReadonlyMap<string, Change>;
+  /** The records of rolling changes, by `RollingChange.name`. */
+  readonly changes: ReadonlyMap<string, RollingChange>;
   /** The copies of the unit that machines keep since a restore, if there are any. */
   readonly kept?: readonly KeptCopy[] | undefined;
   readonly origin: Origin;
@@ -78,7 +78,7 @@ export interface UnitWriteContext {
   readonly requestId: string;
 }
 
-type Target = UnitCounts & { readonly desiredState: DesiredState };
+type Target = RestartCounters & { readonly desiredState: DesiredState };
 type Refused = UnitWriteDecision & { readonly type: 'refused' };
 type Written = UnitWrite & { readonly set: NonNullable<UnitWrite['set']> };
 
@@ -191,9 +191,9 @@ function wantedTarget(
  * copies are restarted when the file gets its turn instead.
  */
 function withoutPendingRestart(
-  counts: UnitCounts,
+  counts: RestartCounters,
   { holders, assigned }: UnitPlacements,
-): UnitCounts {
+): RestartCounters {
   const restarts = Math.min(counts.restarts, ...(assigned?.values() ?? []));
   if (restarts === counts.restarts) return counts;
   const perMachine = [...holders].sort().map((id) => {
@@ -211,7 +211,7 @@ function rerunPart(
   next: UnitContent & Target,
 ): Pick<Unit, 'rerun'> {
   const isRerun = before !== undefined && restart !== false && factsOf(name, next.text).isOnce;
-  return isRerun ? { rerun: before.modRevision } : keptRerun(before, next);
+  return isRerun ? { rerun: before.modRevision } : carryOverRerun(before, next);
 }
 
 /**
@@ -272,18 +272,19 @@ function nextTarget(
   if (typeof restart !== 'boolean') {
     const refused = refuseOnMachines(request, unit, placements);
     if (refused !== null) return refused;
-    return target('launched', countOnMachines('restarts', unit, { machines: restart, kept }));
+    return target('launched', bumpMachineCounters('restarts', unit, { machines: restart, kept }));
   }
   if (restart) {
     // A loaded unit may run, because a timer or another unit started it. An inactive unit does not.
-    return target('launched', unit.desiredState === 'inactive' ? unit : countRestart(unit));
+    return target('launched', unit.desiredState === 'inactive' ? unit : bumpRestartCounter(unit));
   }
   const desiredState = request.desiredState ?? unit.desiredState;
-  if (hasToStop(unit, { desiredState, stop })) return target(desiredState, countRestart(unit));
+  if (hasToStop(unit, { desiredState, stop }))
+    return target(desiredState, bumpRestartCounter(unit));
   const isStart = startFailed && unit.desiredState === 'launched';
   const machines = isStart ? machinesToStart(placements, file) : new Set<string>();
   if (machines.size === 0) return target(desiredState, unit);
-  return target(desiredState, countOnMachines('starts', unit, { machines, kept }));
+  return target(desiredState, bumpMachineCounters('starts', unit, { machines, kept }));
 }
 
 /** Whether the request stops the unit. A stop increments `Unit.restarts`; see there. */
@@ -308,11 +309,11 @@ function machinesToStart(
  * cannot be parsed, so that no work is done twice.
  */
 function isDoneWhenDown(text: StoredUnit['file']): boolean {
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   return file === null || endsWhenDone(file);
 }
 
-function target(desiredState: DesiredState, { restarts, perMachine }: UnitCounts): Target {
+function target(desiredState: DesiredState, { restarts, perMachine }: RestartCounters): Target {
   return { desiredState, restarts, ...(perMachine === undefined ? {} : { perMachine }) };
 }
 

@@ -1,6 +1,6 @@
-import { closestWithin, NotFoundError, some } from '@muster/core';
+import { closestWithin, NotFoundError, shortList } from '@muster/core';
 import type { ClusterSnapshot, Explanation } from '@muster/core';
-import { isHeld, keptCopiesOf, keptDifference } from '@muster/core/recovery';
+import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
 import { requestOrigin } from '../http/caller.ts';
 import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
@@ -101,12 +101,14 @@ function withRestoreNotes(
   unit: string,
   explanation: Explanation | null,
 ): Explanation | null {
-  const hold = isHeld(snapshot.restore) ? ['no unit changes before "musterctl accept"'] : [];
+  const hold = isRestorePending(snapshot.restore)
+    ? ['no unit changes before "musterctl accept"']
+    : [];
   const kept = keptCopiesOf(snapshot, unit);
   if (kept.length === 0)
     return explanation && { ...explanation, notes: [...hold, ...explanation.notes] };
   const keeping = kept.map((copy) => {
-    const difference = keptDifference(snapshot, copy);
+    const difference = keptCopyDifference(snapshot, copy);
     const why = difference === null ? 'the backup has it elsewhere' : differences[difference];
     return { machine: copy.machine, verdict: 'holds', reason: `kept: ${why}` } as const;
   });
@@ -115,7 +117,7 @@ function withRestoreNotes(
   return {
     unit,
     status: 'placed',
-    reason: `it is kept on ${some(ids)} since the restore`,
+    reason: `it is kept on ${shortList(ids)} since the restore`,
     notes: [
       ...hold,
       'a kept unit has no failover, and ends with a reboot',

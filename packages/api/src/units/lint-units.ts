@@ -1,4 +1,4 @@
-import { companionNames, companionWarnings, parseIfValid, withTimeout } from '@muster/core';
+import { companionUnitNames, companionWarnings, tryParseUnitFile, withTimeout } from '@muster/core';
 import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
 import type {
   ProjectPlanBody,
@@ -89,17 +89,17 @@ async function missingCompanions(
   const parsed = new Map<string, UnitFile>();
   for (const [name, text] of files) {
     if (!isNew.has(name) || !mayHaveCompanions.test(text)) continue;
-    const file = parseIfValid(text);
+    const file = tryParseUnitFile(text);
     if (file !== null) parsed.set(name, file);
   }
-  const names = new Set([...parsed].flatMap(([name, file]) => companionNames(file, name)));
+  const names = new Set([...parsed].flatMap(([name, file]) => companionUnitNames(file, name)));
   if (names.size === 0) return new Map();
   // The units are already written. If etcd fails now, only these warnings are missing.
   const stored = await registry.units([...names]).catch(() => null);
   if (stored === null) return new Map();
   const find = (name: string): KnownUnit | null => {
     const found = stored.get(name);
-    const file = found?.file == null ? null : parseIfValid(found.file);
+    const file = found?.file == null ? null : tryParseUnitFile(found.file);
     if (found === undefined || file === null) return null;
     return { file, isWanted: found.unit.desiredState !== 'inactive' };
   };

@@ -1,13 +1,13 @@
 import { buffer } from 'node:stream/consumers';
 import { realTimer, withTimeout } from '@muster/core';
-import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
+import type { UnitInspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
 import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
 /** What is needed to ask machines for unit states. Without `peers`, only this one is asked. */
 export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
-  readonly inspector: Pick<Inspector, 'status'>;
+  readonly inspector: Pick<UnitInspector, 'status'>;
   readonly self: { readonly machineId: string };
 }
 

@@ -1,4 +1,4 @@
-import { factsOf, onceMisuses, parseIfValid, triggeredUnit } from '@muster/core';
+import { factsOf, onceJobMisuses, tryParseUnitFile, triggeredUnit } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-supported.ts';
 import type { StoredUnit } from './decide-unit-write.ts';
@@ -24,9 +24,9 @@ export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string 
   if (older !== null) return `${jobs[0]?.[0]} has Once=yes, but ${older}`;
   for (const name of jobs.length > 0 ? allNames(snapshot, files) : files.keys()) {
     const text = textOf(snapshot, files, name);
-    const file = text !== null && mayMisuse(name, text) ? parseIfValid(text) : null;
+    const file = text !== null && mayMisuse(name, text) ? tryParseUnitFile(text) : null;
     if (file === null) continue;
-    const [problem] = onceMisuses(file, name, (unit) => {
+    const [problem] = onceJobMisuses(file, name, (unit) => {
       const other = textOf(snapshot, files, unit);
       if (other === null) return null;
       // Two units that the request leaves as they are give no reason to refuse it.
@@ -52,7 +52,7 @@ export async function timerWarnings(
       ).values();
   const warnings = new Map<string, string>();
   for (const { unit, file: text } of timers) {
-    const file = unit.desiredState === 'inactive' ? null : parseIfValid(text);
+    const file = unit.desiredState === 'inactive' ? null : tryParseUnitFile(text);
     const job = file && triggeredUnit(file, unit.name);
     if (job === null || !services.has(job)) continue;
     warnings.set(

@@ -1,10 +1,10 @@
 import {
-  changeOf,
-  holdingFailure,
-  isInOpenChange,
+  rollingChangeOf,
+  blockingFailure,
+  isInUnfinishedChange,
   movesUnderWay,
-  presentProgress,
-  storedFacts,
+  reportedUnitProgress,
+  unitFactsIn,
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
@@ -56,7 +56,7 @@ export class RollingFailureDetector {
       return { type: 'pending', why: outcome.reason };
     if (outcome.type !== 'done') return this.applied(name, outcome);
     const change = this.#changeOf(name);
-    if (!isLast || change === null || !isInOpenChange(this.#snapshot, unit)) return outcome;
+    if (!isLast || change === null || !isInUnfinishedChange(this.#snapshot, unit)) return outcome;
     const why = `the change of ${change.name} has to prove itself`;
     return this.#unstored(name, { type: 'pending', why });
   }
@@ -69,12 +69,14 @@ export class RollingFailureDetector {
     return this.#snapshot.states.get(name)?.get(machine)?.invocationId ?? null;
   }
 
-  #changeOf(name: string): ReturnType<typeof changeOf> {
-    return leaderSupportsChangeRecords(this.#snapshot) ? changeOf(this.#snapshot, name) : null;
+  #changeOf(name: string): ReturnType<typeof rollingChangeOf> {
+    return leaderSupportsChangeRecords(this.#snapshot)
+      ? rollingChangeOf(this.#snapshot, name)
+      : null;
   }
 
   #storedFailure(unit: Unit): ChangeFailure | null {
-    return this.#changeOf(unit.name) && holdingFailure(this.#snapshot, unit);
+    return this.#changeOf(unit.name) && blockingFailure(this.#snapshot, unit);
   }
 
   /** Whether the leader is about to store the failure of this unit, and may then roll it back. */
@@ -82,7 +84,7 @@ export class RollingFailureDetector {
     const change = this.#changeOf(name);
     if (change?.requests.some(({ id }) => id === rolling?.id) !== true) return false;
     if ((change.good.get(name) ?? hash) === hash) return false;
-    return storedFacts(this.#snapshot, name, hash).requirements.replacement.goesBack === 'at-once';
+    return unitFactsIn(this.#snapshot, name, hash).requirements.replacement.goesBack === 'at-once';
   }
 
   #stored(name: string, outcome: WaitOutcome, failure: ChangeFailure): WaitOutcome {
@@ -129,7 +131,7 @@ export class RollingFailureDetector {
     const unit = this.#snapshot.units.get(name);
     if (unit?.desiredState !== 'launched' || unit.hash !== hash || code !== 'failed') return false;
     if (unit.modRevision < (this.#changeOf(name)?.modRevision ?? 0)) return false;
-    const { state } = presentProgress(this.#snapshot, unit);
+    const { state } = reportedUnitProgress(this.#snapshot, unit);
     return state === 'changing' || state === 'done';
   }
 
@@ -159,7 +161,7 @@ export class RollingFailureDetector {
     for (const unit of units.values()) {
       const { name, rolling, desiredState } = unit;
       if (rolling?.id !== id || desiredState !== 'launched' || !isInGroup(name)) continue;
-      if (presentProgress(this.#snapshot, unit).state !== 'failed') continue;
+      if (reportedUnitProgress(this.#snapshot, unit).state !== 'failed') continue;
       if (this.#awaitsRollback(unit)) return null;
       const outcome = waitOutcome(this.#subjectOf(name), launched);
       if (outcome.type === 'failed') return `${name} has failed (${outcome.reason})`;

@@ -1,6 +1,6 @@
-import type { ClusterSnapshot, Home, HomeContent, UnitFacts } from '@muster/core';
+import type { ClusterSnapshot, StickyHome, StickyHomeContent, UnitFacts } from '@muster/core';
 
-export function destroyedDataWarning(snapshot: ClusterSnapshot, home: Home): string {
+export function destroyedDataWarning(snapshot: ClusterSnapshot, home: StickyHome): string {
   return `its data stay on ${homeMachineName(snapshot, home)}, and only a unit of the same name returns to them`;
 }
 
@@ -17,6 +17,6 @@ export function lostHomeWarnings(
   ];
 }
 
-export function homeMachineName({ machines }: ClusterSnapshot, home: HomeContent): string {
+export function homeMachineName({ machines }: ClusterSnapshot, home: StickyHomeContent): string {
   return machines.get(home.machine)?.hostname ?? home.hostname ?? home.machine;
 }

@@ -1,4 +1,4 @@
-import { failureOf } from '@muster/core';
+import { unitFailureReason } from '@muster/core';
 import type { Assignment, SystemdState, Unit, UnitState } from '@muster/core';
 import { state as up } from '../testing/active-unit.ts';
 import { placementsOf } from './unit-placements.ts';
@@ -134,5 +134,5 @@ test.each<[Partial<UnitState>, string]>([
   [{ loadState: 'bad-setting', activeState: 'inactive' }, 'systemd says of its file: bad-setting'],
   [{ ...inactive, result: 'skipped' }, 'it is inactive (skipped)'],
 ])('%j: %s', (more, expected) => {
-  expect(failureOf({ ...state, ...more })).toBe(expected);
+  expect(unitFailureReason({ ...state, ...more })).toBe(expected);
 });

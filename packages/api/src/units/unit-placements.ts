@@ -1,4 +1,4 @@
-import { activityOf, failureOf, hasCountersOf, waitsForTurn } from '@muster/core';
+import { activityOf, unitFailureReason, hasCurrentCounters, waitsForTurn } from '@muster/core';
 import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
 import { viewCatchUpMs } from '../http/retry.ts';
 import {
@@ -75,7 +75,7 @@ function upToDateHolders(records: UnitRecords): Holder[] {
   return currentHolders(records).flatMap((assignment) => {
     const { machine } = assignment;
     const state = states.get(machine);
-    const isSameContent = assignment.hash === unit.hash && hasCountersOf(unit, assignment);
+    const isSameContent = assignment.hash === unit.hash && hasCurrentCounters(unit, assignment);
     const isUpToDate =
       (isSameContent || waitsForTurn(unit, assignment)) &&
       assignment.desiredState === unit.desiredState;
@@ -91,7 +91,7 @@ function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'end
   // The failure may predate the assignment, whose start is then still to come. A oneshot must not
   // be started twice, so this does not count as `failed`.
   if (report === null) return now === 'failed' || now === 'restarting' ? 'ended' : null;
-  if (failureOf(report) !== null || now === 'failed') return 'failed';
+  if (unitFailureReason(report) !== null || now === 'failed') return 'failed';
   const activity = now ?? activityOf(report);
   // Without a result it is not known yet whether the unit ever ran.
   if (activity === 'stopped') return now === undefined && report.result === null ? null : 'ended';

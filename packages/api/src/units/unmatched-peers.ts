@@ -1,4 +1,4 @@
-import { isPeer, parseUnitName, readPeer, storedFacts } from '@muster/core';
+import { matchesMachineOf, parseUnitName, parseMachineOf, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot, Unit } from '@muster/core';
 
 type Content = Pick<Unit, 'name' | 'hash' | 'desiredState'>;
@@ -35,7 +35,7 @@ export function unmatchedMachineOfWarnings(
   for (const { name, hash } of after.values()) {
     const isChanged = changed.has(name);
     if (!isChanged && ended.length === 0) continue;
-    for (const word of storedFacts(isChanged ? change : snapshot, name, hash).machineOf) {
+    for (const word of unitFactsIn(isChanged ? change : snapshot, name, hash).machineOf) {
       const isMatched = matched.get(word) ?? firstMatch(word, names) !== undefined;
       matched.set(word, isMatched);
       if (isMatched) continue;
@@ -57,8 +57,8 @@ function isToRun(unit: Content | undefined): boolean {
 }
 
 function firstMatch(word: string, names: ReadonlySet<string>): string | undefined {
-  const pattern = readPeer(word);
+  const pattern = parseMachineOf(word);
   if (pattern.type === 'name') return names.has(word) ? word : undefined;
-  for (const name of names) if (isPeer(pattern, name)) return name;
+  for (const name of names) if (matchesMachineOf(pattern, name)) return name;
   return undefined;
 }

@@ -1,18 +1,18 @@
 import {
   activityOf,
-  checkNote,
+  healthCheckNote,
   conditionOf,
   drainingSubState,
-  failureOf,
-  flapsPhrase,
-  hasCountersOf,
+  unitFailureReason,
+  describeFlapping,
+  hasCurrentCounters,
   isActive,
   isDown,
-  refusalOf,
+  unitRefusalReason,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, Machine, UnitState } from '@muster/core';
-import { downloadPhrase } from '@muster/core/files';
+import { describeDownload } from '@muster/core/files';
 import type { WaitRequest } from '@muster/protocol';
 import { currentHolders, isStateForAssignment } from '../render/current-state.ts';
 import type { UnitRecords } from '../render/current-state.ts';
@@ -165,7 +165,7 @@ function onMachine(
 ): WaitOutcome | null {
   const waits = waitsForTurn(unit, assignment);
   const hasCounters =
-    waits && unit.rolling?.isFileOnly !== true ? keepsFile : hasCountersOf(unit, assignment);
+    waits && unit.rolling?.isFileOnly !== true ? keepsFile : hasCurrentCounters(unit, assignment);
   const isUpToDate =
     (keepsFile || assignment.hash === unit.hash) &&
     assignment.desiredState === unit.desiredState &&
@@ -176,7 +176,7 @@ function onMachine(
   if (!isUpToDate) return pending('the scheduler has not seen the change yet');
   const state = states.get(assignment.machine);
   if (state?.kept !== undefined) return isKept(state.machine);
-  const download = downloadPhrase(state);
+  const download = describeDownload(state);
   if (download !== null) return pending(`${download} on ${assignment.machine}`);
   if (state?.subState === drainingSubState) return waitsForClients(state.machine);
   if (!isStateForAssignment(state, assignment)) {
@@ -184,7 +184,7 @@ function onMachine(
   }
   if (until === 'launched' && state.problemDetails?.code === 'files-replaced')
     return pending(`it waits for a restart on ${state.machine}, because its files were replaced`);
-  const failure = until === 'launched' ? failureOf(state) : refusalOf(state);
+  const failure = until === 'launched' ? unitFailureReason(state) : unitRefusalReason(state);
   if (failure !== null) return failed(state.machine, failure);
   const unproven = until === 'launched' ? checkOutcome(state, hasCheck) : null;
   if (unproven !== null) return unproven;
@@ -199,11 +199,11 @@ function checkOutcome(state: UnitState, hasCheck: AwaitedUnit['hasCheck']): Wait
     return failed(machine, 'it has ended, so it does not pass its check');
   if (check === undefined || check.isAdvisory === true || !isActive(state)) return null;
   if (check.isOutdated === true) return pending(`its new check has no result yet on ${machine}`);
-  const note = checkNote(state);
+  const note = healthCheckNote(state);
   if (note === null) return null;
   if (check.status === 'failing') return failed(machine, note);
   // Each restart resets the check, so a crash loop never turns unhealthy. Fail on flapping instead.
-  const flaps = flapsPhrase(state);
+  const flaps = describeFlapping(state);
   if (flaps !== null) return failed(machine, `it has not passed its check; ${flaps}`);
   return pending(`it ${note}`);
 }

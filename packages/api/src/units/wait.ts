@@ -3,7 +3,7 @@ import {
   messageOf,
   MusterError,
   ReconcileLoop,
-  storedFacts,
+  unitFactsIn,
   templateOf,
 } from '@muster/core';
 import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
@@ -241,13 +241,13 @@ class Wait {
 
   #subject(name: string, snapshot: ClusterSnapshot): AwaitedUnit {
     const unit = snapshot.units.get(name) ?? null;
-    const facts = storedFacts(snapshot, name, unit?.hash ?? '');
+    const facts = unitFactsIn(snapshot, name, unit?.hash ?? '');
     const { rolling } = this.#options.request;
     const isHeld = unit?.rolling !== undefined && storedFailureOfUnitFile(snapshot, unit) !== null;
     return {
       keepsFile:
         rolling !== true && (unit?.rolling?.isFileOnly === true || (rolling === false && isHeld)),
-      hasCheck: (hash) => storedFacts(snapshot, name, hash).requirements.check !== null,
+      hasCheck: (hash) => unitFactsIn(snapshot, name, hash).requirements.check !== null,
       unit,
       assignments: snapshot.assignments.get(name) ?? none,
       states: snapshot.states.get(name) ?? none,

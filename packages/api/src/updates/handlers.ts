@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import type { GroupPatch } from '@muster/protocol';
+import type { UpdateGroupPatch } from '@muster/protocol';
 import { rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import { updateGroupName, updateGroupPatch } from '@muster/protocol/schemas/update-schemas';
@@ -26,7 +26,10 @@ export function updateHandlers(
 ): HandlersOf<typeof updateOperations> {
   const { units, explainer, clock } = context;
   const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
-  const changeGroup = async (exchange: HttpExchange, patch: GroupPatch | null): Promise<void> => {
+  const changeGroup = async (
+    exchange: HttpExchange,
+    patch: UpdateGroupPatch | null,
+  ): Promise<void> => {
     const name = checkBody(updateGroupName, exchange.params['group'], 'the name of a group');
     sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), name, patch));
   };

@@ -1,8 +1,8 @@
-import { anyOtherVersion, updateGroupKey, updateGroupOf, windowState } from '@muster/core';
+import { unknownNextOsVersion, updateGroupKey, updateGroupOf, windowState } from '@muster/core';
 import type {
   ClusterSnapshot,
   Explainer,
-  Holder,
+  Identity,
   Machine,
   RebootTask,
   UpdateGroup,
@@ -52,7 +52,7 @@ export function renderUpdates(
 /** Lists the absent machines that have no row in `machines`. */
 export function renderAbsentRows(
   snapshot: ClusterSnapshot,
-  holders: Iterable<Holder>,
+  holders: Iterable<Identity>,
   { machines }: UpdatesBody,
 ): NonNullable<UpdatesBody['absent']> {
   const listed = new Set(machines.map(({ machine }) => machine));
@@ -125,6 +125,6 @@ function taskRow(
   };
 }
 
-function knownVersion(version = anyOtherVersion): string | null {
-  return version === anyOtherVersion ? null : version;
+function knownVersion(version = unknownNextOsVersion): string | null {
+  return version === unknownNextOsVersion ? null : version;
 }

@@ -1,6 +1,11 @@
-import { defaultUpdateSettings, InvalidInputError, NotFoundError, parseWindow } from '@muster/core';
+import {
+  defaultUpdateSettings,
+  InvalidInputError,
+  NotFoundError,
+  parseUpdateWindow,
+} from '@muster/core';
 import type { Origin, UpdateGroup } from '@muster/core';
-import type { GroupPatch } from '@muster/protocol';
+import type { UpdateGroupPatch } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { UpdateGroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -12,10 +17,10 @@ import { renderGroup } from './render-updates.ts';
 export async function writeUpdateGroup(
   writer: WriteContext,
   name: string,
-  patch: GroupPatch | null,
+  patch: UpdateGroupPatch | null,
 ): Promise<UpdateGroupWrittenBody> {
   const window = patch?.window ?? null;
-  const parsed = window === null ? null : parseWindow(window);
+  const parsed = window === null ? null : parseUpdateWindow(window);
   if (typeof parsed === 'string')
     throw new InvalidInputError(`window ${quoted(window ?? '')}: ${parsed}`);
   // Only a patch with settings may create a group. A pause or resume needs an existing one.
@@ -42,7 +47,7 @@ export async function writeUpdateGroup(
 
 function patched(
   stored: UpdateGroup | undefined,
-  patch: GroupPatch,
+  patch: UpdateGroupPatch,
   origin: Origin,
 ): Omit<UpdateGroup, 'name' | 'modRevision'> {
   const {

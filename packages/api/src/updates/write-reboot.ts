@@ -1,5 +1,11 @@
-import { rebootFacts } from '@muster/core';
-import type { ClusterSnapshot, Machine, MachineTask, Maintenance, RebootTask } from '@muster/core';
+import { rebootMachineInfo } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  Machine,
+  MaintenanceTask,
+  Maintenance,
+  RebootTask,
+} from '@muster/core';
 import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { rebootHistory, writeMaintenance } from '../machines/write-maintenance.ts';
@@ -53,7 +59,7 @@ export function rebootRecord(
     state: 'waiting',
     since: clock.now(),
     units: 0,
-    ...rebootFacts(snapshot, machine),
+    ...rebootMachineInfo(snapshot, machine),
   } as const;
   const task = { ...nextTask(before, fresh), ...(isForced ? { isForced: true as const } : {}) };
   // A user who has drained the machine does not want it to get units.
@@ -61,7 +67,7 @@ export function rebootRecord(
   return { ...(cordon === null ? {} : { cordon }), ...rebootHistory(stored), task };
 }
 
-function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTask {
+function nextTask(before: MaintenanceTask | undefined, fresh: RebootTask): RebootTask {
   if (before?.type !== 'reboot') return fresh;
   // A user's reboot ignores the maintenance window, and retries units that failed to move.
   const {

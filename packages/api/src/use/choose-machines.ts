@@ -1,6 +1,6 @@
 import { compileGlob, NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, Machine } from '@muster/core';
-import type { UseQuery } from '@muster/protocol';
+import type { UsageQuery } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 
 type Records = Omit<ClusterSnapshot, 'projects'> & {
@@ -18,7 +18,7 @@ export interface UsageSourceMachine {
  * Returns the machines that have any of the wanted units.
  * @throws {NotFoundError} for an unknown project
  */
-export function machinesToPollForUsage(snapshot: Records, query: UseQuery): UsageSourceMachine[] {
+export function machinesToPollForUsage(snapshot: Records, query: UsageQuery): UsageSourceMachine[] {
   const { project } = query;
   if (project !== undefined && !snapshot.projects.has(project)) {
     throw new NotFoundError(`project ${quoted(project)} does not exist`);

@@ -1,7 +1,7 @@
 import { isTooOld } from '@muster/client';
 import { forEachLimited, messageOf, withTimeout } from '@muster/core';
-import type { UseSample } from '@muster/core';
-import type { UseBody } from '@muster/protocol';
+import type { UsageSample } from '@muster/core';
+import type { UsageBody } from '@muster/protocol';
 import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -11,7 +11,7 @@ import { matchesSchema } from '../v1/check-body.ts';
 import type { UsageSourceMachine } from './choose-machines.ts';
 
 type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
-type Gap = Omit<UseBody['missing'][number], 'machine'>;
+type Gap = Omit<UsageBody['missing'][number], 'machine'>;
 
 const machinesAtOnce = 32;
 const silenceMs = 3000;
@@ -24,7 +24,7 @@ const silent: Gap = { code: 'silent', why: `does not answer within ${silenceMs /
 const notAsked: Gap = { code: 'not-asked', why: 'was not asked, because the others took too long' };
 const failed = (why: string): Gap => ({ code: 'failed', why });
 
-export async function localUsageSample({ meter, clock }: Asker): Promise<UseSample> {
+export async function localUsageSample({ meter, clock }: Asker): Promise<UsageSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };
 }
 
@@ -36,9 +36,9 @@ export async function collectUsage(
   chosen: readonly UsageSourceMachine[],
   asker: Asker,
   signal: AbortSignal,
-): Promise<UseBody> {
-  const machines: UseBody['machines'][number][] = [];
-  const missing: UseBody['missing'][number][] = [];
+): Promise<UsageBody> {
+  const machines: UsageBody['machines'][number][] = [];
+  const missing: UsageBody['missing'][number][] = [];
   const deadline = asker.clock.monotonic() + roundMs;
   await forEachLimited(chosen, machinesAtOnce, async (next) => {
     const isOver = signal.aborted || asker.clock.monotonic() > deadline;
@@ -54,7 +54,7 @@ export async function collectUsage(
   return { machines, missing };
 }
 
-async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UseSample | Gap> {
+async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UsageSample | Gap> {
   const late = new AbortController();
   try {
     const answer = await withTimeout(ask(chosen, asker, late.signal), silenceMs, asker.clock);
@@ -71,7 +71,7 @@ async function ask(
   { machine, presence }: UsageSourceMachine,
   asker: Asker,
   signal: AbortSignal,
-): Promise<UseSample | Gap> {
+): Promise<UsageSample | Gap> {
   if (machine === asker.self.machineId) return localUsageSample(asker);
   if (presence === undefined) return { code: 'absent', why: 'is absent' };
   const { apiUrl } = presence;

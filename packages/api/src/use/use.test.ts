@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import type { UseBody } from '@muster/protocol';
+import type { UsageBody } from '@muster/protocol';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import type { Peers } from '../http/peers.ts';
@@ -24,7 +24,7 @@ describe('GET /v1/use', () => {
       return { at: 5, units: [countersOf(unit), countersOf('not-here.service')] };
     },
   });
-  const use = async (query: string): Promise<UseBody> =>
+  const use = async (query: string): Promise<UsageBody> =>
     JSON.parse((await fixture.request('GET', `/v1/use?${query}`)).text);
 
   beforeEach(async () => {

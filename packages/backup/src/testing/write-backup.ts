@@ -4,7 +4,7 @@ import { selectedFiles } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { backupFormat, encryptionFor, packBackup } from '../index.ts';
+import { backupFormat, createBackupEncryption, packBackup } from '../index.ts';
 import type { BackupManifest, TreeToPack } from '../index.ts';
 
 export interface TestBackup {
@@ -49,6 +49,6 @@ export async function writeBackup(path: string, backup: TestBackup = {}): Promis
     { manifest, snapshot: { bytes: snapshot.length, chunks: [snapshot] }, trees: toPack },
     new AbortController().signal,
   );
-  const encryption = recipients.length === 0 ? null : await encryptionFor(recipients);
+  const encryption = recipients.length === 0 ? null : await createBackupEncryption(recipients);
   await writeFile(path, encryption?.encrypt(chunks) ?? chunks);
 }

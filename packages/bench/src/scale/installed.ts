@@ -4,15 +4,21 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
-import type { Holder } from '@muster/core';
-import { urlOf, writeMembership } from '@muster/host';
+import type { Identity } from '@muster/core';
+import { serviceUrl, writeMembership } from '@muster/host';
 import { waitFor } from '@muster/lab/lab';
 import { fetchMetrics } from '@muster/lab/prometheus';
 import type { Samples } from '@muster/lab/prometheus';
-import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import { packagedEtcd } from '@muster/registry/testing';
-import { LocalEtcd, ownKey, saveCertificates } from '@muster/servers';
-import { createAuthorities, etcdUserOf, firstHolder, issue, publicKeyOf } from '@muster/trust';
+import { LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
+import {
+  createAuthorities,
+  etcdUserOf,
+  firstServerIdentity,
+  issueCertificates,
+  publicKeyOf,
+} from '@muster/trust';
 import type { Endings } from './endings.ts';
 import { etcdTlsOf } from './member-parts.ts';
 import type { Member } from './member-parts.ts';
@@ -51,21 +57,21 @@ export async function install(
   const state = join(directory, 'state');
   const id = readFileSync('/etc/machine-id', 'utf8').trim();
   const hostname = `simulated-${machines - 1}`;
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   const authorities = await createAuthorities(hostname, Date.now());
   const origin = { by: 'bench', at: Date.now() };
-  const server = firstHolder({ key, machine: { id, hostname, address } }, origin);
-  const workers = Array.from({ length: machines - 1 }, (_, number): Holder => {
+  const server = firstServerIdentity({ key, machine: { id, hostname, address } }, origin);
+  const workers = Array.from({ length: machines - 1 }, (_, number): Identity => {
     const names = { name: machineId(number), hostname: `simulated-${number}` };
     return { ...server, ...names, role: 'worker', address: null };
   });
   const publicKey = publicKeyOf(key);
-  const memberOf = async (holder: Holder, number: number): Promise<Member> => ({
+  const memberOf = async (holder: Identity, number: number): Promise<Member> => ({
     id: holder.name,
     address: addressOf(number),
-    serverUrl: urlOf(address, 'api'),
+    serverUrl: serviceUrl(address, 'api'),
     key,
-    issued: { ...(await issue(authorities, holder, { publicKey })), servers: [] },
+    issued: { ...(await issueCertificates(authorities, holder, { publicKey })), servers: [] },
   });
   const own = await memberOf(server, machines - 1);
   const members = [...(await Promise.all(workers.map(memberOf))), own];
@@ -76,10 +82,10 @@ export async function install(
   await new LocalEtcd(state).configure({ ...setup, isNew: true });
 
   const program = await providePrograms(directory);
-  const [endpoint, tls] = [urlOf(address, 'etcd'), etcdTlsOf(own)];
+  const [endpoint, tls] = [serviceUrl(address, 'etcd'), etcdTlsOf(own)];
   const httpUrl = isLarge ? `https://${address}:7453` : endpoint;
   const { store, roster, users } = openEtcdAdmin({ endpoints: [endpoint], tls, prefix });
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const registry = openRegistryOn(store, { prefix, machineId: id, clock, log: noLog, knownStore });
   const startEtcd = async (overrides = {}): Promise<() => Promise<void>> => {
     const stop = runEtcd(program, state, overrides);

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { CredentialKeeper, OwnAddresses } from '@muster/agent';
+import { CredentialController, LocalAddressWatcher } from '@muster/agent';
 import { createApiClient } from '@muster/client';
 import type { Clock, Log } from '@muster/core';
 import { makeManifest } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
-import type { Credentials } from '@muster/protocol';
-import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/provision';
+import type { IssuedCertificates } from '@muster/protocol';
+import { assignedTrees, MachineTrees, treeDigestsInText } from '@muster/provision';
 import type { TreePeer } from '@muster/provision';
 import type { MemoryAssignmentStore, Registry } from '@muster/registry';
 import { MemoryCredentialFiles } from '@muster/sim/in-memory/credential-files';
@@ -20,7 +20,7 @@ export interface Member {
   readonly address: string;
   readonly serverUrl: string;
   readonly key: string;
-  readonly issued: Credentials;
+  readonly issued: IssuedCertificates;
 }
 
 export const architecture = 'x86-64';
@@ -77,13 +77,13 @@ export function memberParts(
       yield* MemoryTreeStore.stream(programTree, selection).chunks;
     },
   };
-  const installed = async () => [...systemd.texts.values()].flatMap(treesAtPaths);
+  const installed = async () => [...systemd.texts.values()].flatMap(treeDigestsInText);
   const assigned = () => assignedTrees(registry.agent, assignments);
   return {
-    addresses: new OwnAddresses(id, registry.addresses, clock),
+    addresses: new LocalAddressWatcher(id, registry.addresses, clock),
     proxies: registry.proxy,
     unitHost: memoryUnitHost(() => systemd),
-    credentials: new CredentialKeeper({
+    credentials: new CredentialController({
       files: new MemoryCredentialFiles(),
       fetch: (name) => server().credentialValue(name),
       registry: registry.agent,

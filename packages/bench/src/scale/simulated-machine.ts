@@ -2,10 +2,10 @@ import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
 import type { Log } from '@muster/core';
 import { MemoryTreeStore } from '@muster/files';
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import {
   MemoryAssignmentStore,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   EtcdStore,
   openRegistryOn,
@@ -47,7 +47,7 @@ function factsOf({ number, member }: SimulatedMachineOptions): MachineFacts {
     bootId: `boot-of-${number}`,
     hostname: `simulated-${number}`,
     address: member?.address ?? `10.0.${number >> 7}.${(number % 128) + 1}`,
-    apiUrl: member === undefined ? null : urlOf(member.address, 'api'),
+    apiUrl: member === undefined ? null : serviceUrl(member.address, 'api'),
     architecture,
     metadata: { zone: `z${number % zones}`, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
     capacity: { cpus: 16, memoryBytes: 64 * 2 ** 30 },
@@ -88,7 +88,7 @@ export class SimulatedMachine {
       machineId: facts.id,
       clock,
       log: noLog,
-      knownStore: new MemoryKnownStore(),
+      knownStore: new MemoryIdentityStore(),
       isEtcdManaged: member !== undefined,
       machineTtlMs: options.ttlSeconds * 1000,
     });

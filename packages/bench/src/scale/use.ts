@@ -2,10 +2,10 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import { collectUsage, createPeers, keptConnectionMs } from '@muster/api';
+import { collectUsage, createPeers, peerKeepAliveMs } from '@muster/api';
 import type { TlsMaterial } from '@muster/api';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import { createAuthorities, createKey, issueFirstServer, machineName } from '@muster/trust';
+import { createAuthorities, createKey, issueFirstServer, machineDnsName } from '@muster/trust';
 import type { Row } from '../row.ts';
 import { clock } from './simulator.ts';
 
@@ -82,13 +82,13 @@ export function serveCounters(): void {
   process.once('disconnect', () => process.exit());
   process.once('message', (certificates: [string, TlsMaterial][]) => {
     const contexts = new Map(
-      certificates.map(([id, tls]) => [machineName(id), createSecureContext(tls)]),
+      certificates.map(([id, tls]) => [machineDnsName(id), createSecureContext(tls)]),
     );
     const server = createServer(
       {
         ...certificates[0]?.[1],
         requestCert: true,
-        keepAliveTimeout: keptConnectionMs,
+        keepAliveTimeout: peerKeepAliveMs,
         SNICallback: (name, done) => done(null, contexts.get(name)),
       },
       (_, res) => res.end(JSON.stringify({ at: performance.now(), units })),

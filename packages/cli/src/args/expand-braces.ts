@@ -1,4 +1,4 @@
-import { maxUnitsAtOnce } from '@muster/core';
+import { maxUnitsPerRequest } from '@muster/core';
 import { UsageError } from './errors.ts';
 
 /**
@@ -16,8 +16,8 @@ export function expandBraces(argument: string): string[] {
       continue;
     }
     const [, before = '', , after = ''] = parts;
-    if (expanded.length + waiting.length + words.length > maxUnitsAtOnce) {
-      throw new UsageError(`"${argument}" stands for more than ${maxUnitsAtOnce} names`);
+    if (expanded.length + waiting.length + words.length > maxUnitsPerRequest) {
+      throw new UsageError(`"${argument}" stands for more than ${maxUnitsPerRequest} names`);
     }
     for (const word of words.toReversed()) waiting.push(`${before}${word}${after}`);
   }
@@ -32,8 +32,8 @@ function braceWords(inside: string): string[] | null {
   const [first, last] = [Number(from), Number(to)];
   const step = first <= last ? 1 : -1;
   const count = Math.abs(last - first) + 1;
-  if (count > maxUnitsAtOnce)
-    throw new UsageError(`"{${inside}}" stands for more than ${maxUnitsAtOnce} names`);
+  if (count > maxUnitsPerRequest)
+    throw new UsageError(`"{${inside}}" stands for more than ${maxUnitsPerRequest} names`);
   const isPadded = /^0\d/.test(from) || /^0\d/.test(to);
   const width = isPadded ? Math.max(from.length, to.length) : 0;
   return Array.from({ length: count }, (_, i) => String(first + i * step).padStart(width, '0'));

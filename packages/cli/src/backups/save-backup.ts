@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, rmSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { checkBackup, encryptionFor } from '@muster/backup';
+import { checkBackup, createBackupEncryption } from '@muster/backup';
 import type { CheckedBackup } from '@muster/backup';
 import { UnreachableError } from '@muster/client';
 import { formatBytes, InvalidInputError } from '@muster/core';
@@ -12,7 +12,7 @@ import { throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { foldInstanceNames } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 
 export interface BackupOptions {
@@ -35,7 +35,7 @@ export async function saveBackup(
     throw new UsageError('name a file: a backup is read back before it counts as saved');
   }
   const encryption =
-    recipients.length === 0 ? null : await encryptionFor(recipients).catch(asUsageError);
+    recipients.length === 0 ? null : await createBackupEncryption(recipients).catch(asUsageError);
   const client = context.connect();
   const temporary = join(dirname(path), `.musterctl-backup.${randomBytes(6).toString('hex')}`);
   const progress = new TransferProgress(terminal);
@@ -65,7 +65,7 @@ export async function saveBackup(
     const lack = lackOf(checked);
     if (lack !== null && existsSync(path)) {
       throw new OperationError(
-        `nothing was saved, because ${lack}: ${printable(path)} may have their last copy, so choose another name`,
+        `nothing was saved, because ${lack}: ${escapeControls(path)} may have their last copy, so choose another name`,
       );
     }
     await rename(temporary, path);
@@ -80,7 +80,7 @@ export async function saveBackup(
       );
     }
     const { code, text } = fileProblem(error);
-    if (code !== '') throw new OperationError(`cannot write ${printable(path)}: ${text}`);
+    if (code !== '') throw new OperationError(`cannot write ${escapeControls(path)}: ${text}`);
     throwUpgradeHint(error);
   } finally {
     progress.close();
@@ -89,7 +89,7 @@ export async function saveBackup(
 }
 
 function asUsageError(error: unknown): never {
-  throw error instanceof InvalidInputError ? new UsageError(printable(error.message)) : error;
+  throw error instanceof InvalidInputError ? new UsageError(escapeControls(error.message)) : error;
 }
 
 /** Refuses to overwrite without --force, because an old backup may be the last good one. */
@@ -98,8 +98,8 @@ function assertFree(path: string, force: boolean): void {
   if (found === undefined || (found.isFile() && force)) return;
   throw new OperationError(
     found.isFile()
-      ? `${printable(path)} exists: choose another name, or say --force to replace it`
-      : `${printable(path)} is not a regular file: choose another name`,
+      ? `${escapeControls(path)} exists: choose another name, or say --force to replace it`
+      : `${escapeControls(path)} is not a regular file: choose another name`,
   );
 }
 
@@ -148,12 +148,12 @@ function report(
   { manifest, snapshotBytes, trees }: CheckedBackup,
   { path, bytes, isEncrypted }: { path: string; bytes: number; isEncrypted: boolean },
 ): void {
-  const warn = (line: string): void => terminal.printError(`warning: ${printable(line)}`);
+  const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
   const files = trees.length === 1 ? '1 tree of files' : `${trees.length} trees of files`;
   const contents = `a database of ${formatBytes(snapshotBytes)}${trees.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
   terminal.print(
-    printable(`Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`),
+    escapeControls(`Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`),
   );
   if (!isEncrypted) {
     warn(
@@ -176,5 +176,5 @@ function report(
 function lackOf({ manifest }: Pick<CheckedBackup, 'manifest'>): string | null {
   const units = [...new Set(manifest?.missingTrees?.flatMap((tree) => tree.units))];
   if (units.length === 0) return null;
-  return `the backup lacks the files of ${printable(foldInstanceNames(units).join(', '))}, which its server cannot get`;
+  return `the backup lacks the files of ${escapeControls(foldInstanceNames(units).join(', '))}, which its server cannot get`;
 }

@@ -8,7 +8,7 @@ import type { Context } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { foldInstanceNames } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { formatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import { formatLocalDateTime } from '../output/time-text.ts';
@@ -32,7 +32,7 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
     name: ({ name }) => name,
     bytes: ({ size }) => String(size),
     set: ({ origin }) => (origin.at === undefined ? '-' : formatLocalDateTime(origin.at)),
-    by: ({ origin }) => printable(origin.by),
+    by: ({ origin }) => escapeControls(origin.by),
     units: ({ units }) => foldInstanceNames(units).join(' ') || '-',
   },
   normal: fields,
@@ -98,7 +98,7 @@ function checkedName(name: string): string {
   const problem = name.includes('=')
     ? 'give only the name: the value comes from a file or from standard input'
     : credentialNameProblem(name);
-  if (problem !== null) throw new UsageError(printable(problem));
+  if (problem !== null) throw new UsageError(escapeControls(problem));
   return name;
 }
 
@@ -135,7 +135,7 @@ async function followValue(
 ): Promise<void> {
   const [client, { name }] = [connect(), written];
   for (const warning of written.warnings ?? [])
-    terminal.printError(`warning: ${printable(warning)}`);
+    terminal.printError(`warning: ${escapeControls(warning)}`);
   if (output !== 'text') await printData(terminal, output, written);
   const print = (line: string): void => (output === 'text' ? terminal.print(line) : undefined);
   const ask = () => client.credentialRestarts(name, written.revision);

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { TreesBody } from '@muster/protocol';
 import { assertNotStale } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
 import { compareNames } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { printable, sizeText } from '../output/plain-text.ts';
+import { escapeControls, sizeText } from '../output/plain-text.ts';
 
 type Row = TreesBody['trees'][number];
 
@@ -31,7 +31,7 @@ function byUse(a: Row, b: Row): number {
 }
 
 function usersOf({ usedBy }: Row): string[] {
-  return usedBy.map(({ unit, destination }) => printable(`${unit}:${destination}`));
+  return usedBy.map(({ unit, destination }) => escapeControls(`${unit}:${destination}`));
 }
 
 function columns(allKeepers: number, isFull: boolean): Columns<Row> {
@@ -48,7 +48,7 @@ function columns(allKeepers: number, isFull: boolean): Columns<Row> {
       machines: ({ machines }) => String(machines),
       'used-by': (row) => {
         const users = usersOf(row);
-        return (isFull ? users.join(', ') : some(users, mostUsers)) || '-';
+        return (isFull ? users.join(', ') : shortList(users, mostUsers)) || '-';
       },
     },
     normal: ['tree', 'size', 'files', 'keepers', 'used-by'],

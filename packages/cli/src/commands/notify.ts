@@ -13,7 +13,7 @@ import { OperationError, UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
 import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { formatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import { formatLocalDateTime } from '../output/time-text.ts';
@@ -27,7 +27,7 @@ export function addNotifyCommand(program: Command, context: Context): void {
   const { terminal, connect } = context;
   const show = async (answer: Promise<NotifyBody>, { output }: OutputOptions): Promise<void> => {
     const body = await answer.catch(throwUpgradeHint);
-    if (output === 'text') for (const line of linesOf(body)) terminal.print(printable(line));
+    if (output === 'text') for (const line of linesOf(body)) terminal.print(escapeControls(line));
     else await printData(terminal, output, body);
   };
   const notify = program.command('notify').description('be told when something goes wrong');
@@ -99,7 +99,7 @@ async function sendTest({ terminal, connect }: Context, { output }: OutputOption
   for (const { target, failure } of calls)
     if (output === 'text' && failure === null) terminal.print(`The ${target} works.`);
   const failures = calls.flatMap(({ failure }) => failure ?? []);
-  if (failures.length > 0) throw new OperationError(printable(failures.join('; ')));
+  if (failures.length > 0) throw new OperationError(escapeControls(failures.join('; ')));
 }
 
 function linesOf({ settings, open, unsent, failure }: NotifyBody): string[] {

@@ -13,7 +13,7 @@ import type {
 } from '@muster/protocol';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';
-import { pluralize, printable } from '../output/plain-text.ts';
+import { pluralize, escapeControls } from '../output/plain-text.ts';
 import type { CursorContext } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
@@ -233,7 +233,7 @@ async function revisions(
 ): Promise<readonly Completion[]> {
   return (await cluster.revisions(project)).revisions.map(({ number, state, subject }) => ({
     value: String(number),
-    about: subject === null ? state : `${state}, ${printable(subject)}`,
+    about: subject === null ? state : `${state}, ${escapeControls(subject)}`,
   }));
 }
 

@@ -1,7 +1,7 @@
 import { userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { createApiClient } from '@muster/client';
-import type { ApiClient, ApiClientOptions, Target } from '@muster/client';
+import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
 import { fingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import type { ConnectOptions, Context } from './context.ts';
@@ -109,7 +109,7 @@ function userName(environment: Context['environment']): string {
 function chooseApiTarget(
   options: EndpointOptions,
   context: Pick<Context, 'environment' | 'programName' | 'terminal'>,
-): Target & Pick<ApiClientOptions, 'fallback'> {
+): ConnectionTarget & Pick<ApiClientOptions, 'fallback'> {
   const { environment, programName, terminal } = context;
   const { cluster, endpoint, tunnel } = options;
   if (cluster !== undefined) {
@@ -124,7 +124,7 @@ function chooseApiTarget(
     const selected = selectedCluster(environment);
     if (selected !== null) return apiTargetOfLogin(readLogin(selected, environment), terminal);
   }
-  const fallback = (fingerprint: string): Target | null => {
+  const fallback = (fingerprint: string): ConnectionTarget | null => {
     const selected = selectedCluster(environment);
     if (selected === null) return null;
     const login = readLogin(selected, environment);

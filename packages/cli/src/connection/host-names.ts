@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { machineNames } from '@muster/core';
+import { machineDisplayNames } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { setMachineHostNames } from '../output/machine-label.ts';
 import type { Context } from './context.ts';
@@ -34,7 +34,7 @@ export function hostNameRefresher(): (client: ApiClient) => Promise<void> {
     const known = await client.machineNames(AbortSignal.timeout(limitMs));
     // An older musterd lacks this endpoint, so fall back to the list of present machines.
     const machines = known?.machines.filter(({ state }) => state !== 'former');
-    setMachineHostNames(machineNames(machines ?? (await client.machines())));
+    setMachineHostNames(machineDisplayNames(machines ?? (await client.machines())));
   };
   return (client) => {
     if (performance.now() - readAt < freshForMs) return reading;

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
-import type { Target } from '@muster/client';
-import { expiryOf, isImprovement, isRenewalDue, serverName } from '@muster/trust';
+import type { ConnectionTarget } from '@muster/client';
+import { certificateExpiryOf, isBetterCertificate, isRenewalDue, serverName } from '@muster/trust';
 import { OperationError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -16,7 +16,11 @@ const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"'
  * updated and the certificate is renewed if it is due. Neither can fail the command.
  * @param endpoint - replaces the servers of the login
  */
-export function apiTargetOfLogin(login: Login, terminal: Terminal, endpoint?: string): Target {
+export function apiTargetOfLogin(
+  login: Login,
+  terminal: Terminal,
+  endpoint?: string,
+): ConnectionTarget {
   const { directory, tls } = login;
   assertLoginNotExpired(login);
   const target = {
@@ -33,7 +37,7 @@ export function apiTargetOfLogin(login: Login, terminal: Terminal, endpoint?: st
     createApiClient({ ...target, timeoutMs: renewalMs })
       .renewCertificate()
       .then(({ cert }) => {
-        const isBetter = isImprovement(cert, tls.cert, Date.now());
+        const isBetter = isBetterCertificate(cert, tls.cert, Date.now());
         return isBetter ? writeFileAtomically(path.join(directory, 'cert.pem'), cert) : undefined;
       })
       .catch((error: unknown) => {
@@ -45,7 +49,7 @@ export function apiTargetOfLogin(login: Login, terminal: Terminal, endpoint?: st
 
 /** @throws {OperationError} */
 export function assertLoginNotExpired({ directory, tls }: Login): void {
-  if (expiryOf(tls.cert) >= Date.now()) return;
+  if (certificateExpiryOf(tls.cert) >= Date.now()) return;
   throw new OperationError(
     `the certificate in ${directory} has expired: log in again with a new token`,
   );

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import type { Credentials } from '@muster/protocol';
+import type { IssuedCertificates } from '@muster/protocol';
 import { fingerprintOf } from '@muster/trust';
 import { OperationError, UsageError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
@@ -99,7 +99,7 @@ export function holdsOtherLogin(directory: string, fingerprint: string): boolean
 /** The CA is written first, so that a login that was interrupted can be repeated. */
 export function writeLogin(
   directory: string,
-  { ca, cert, servers }: Credentials,
+  { ca, cert, servers }: IssuedCertificates,
   { key, urls }: { readonly key: string; readonly urls: readonly string[] },
 ): void {
   writeFileAtomically(path.join(directory, 'ca.pem'), ca);

@@ -1,7 +1,7 @@
 import {
   closestWithin,
   isUnitType,
-  maxUnitsAtOnce,
+  maxUnitsPerRequest,
   parseUnitName,
   quadletTypeOf,
   templateOf,
@@ -37,9 +37,9 @@ export function resolveLayeredUnits(
   const everySetting = allSettings.flatMap(({ units }) => [...units]);
   const settings = new Map(everySetting);
   const names = new Set([...files.keys(), ...namesIn([...settings])]);
-  if (names.size > maxUnitsAtOnce) {
+  if (names.size > maxUnitsPerRequest) {
     const paths = layers.map(({ path }) => path).join(', ');
-    throw new LimitError(paths, `there are more than ${maxUnitsAtOnce} units`);
+    throw new LimitError(paths, `there are more than ${maxUnitsPerRequest} units`);
   }
   const suggestion = suggester(files);
   for (const [name, { place }] of settings) {

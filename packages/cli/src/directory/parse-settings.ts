@@ -1,13 +1,13 @@
 import type * as Yaml from 'yaml';
 import {
-  aliasTargets,
+  yamlAliasTargets,
   checkUnitName,
   desiredStates,
   maxProjectUnits,
-  maxUnitsAtOnce,
+  maxUnitsPerRequest,
   parseUnitName,
   projectNamePattern,
-  yamlExcess,
+  yamlLimitProblem,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { fullUnitName } from './file-names.ts';
@@ -40,7 +40,7 @@ export function parseProjectSettings(
   // The library is loaded on demand, because it takes a third of the start-up time.
   const yaml = require('yaml') as typeof Yaml;
   const unified = text.replace(/\r\n?/g, '\n');
-  const excess = yamlExcess(yaml, unified, maxWords);
+  const excess = yamlLimitProblem(yaml, unified, maxWords);
   if (excess !== null) throw new LimitError(path, excess);
   return new SettingsParser(yaml, { path, text: unified }, report).parse();
 }
@@ -67,7 +67,7 @@ class SettingsParser {
       prettyErrors: false,
       lineCounter: this.#lines,
     });
-    this.#aliases = aliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
+    this.#aliases = yamlAliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
   }
 
   parse(): ProjectSettings {
@@ -132,8 +132,8 @@ class SettingsParser {
 
   #countInstances(more: number): void {
     this.#instanceCount += more;
-    if (this.#instanceCount <= maxUnitsAtOnce) return;
-    throw new LimitError(this.#path, `it asks for more than ${maxUnitsAtOnce} instances`);
+    if (this.#instanceCount <= maxUnitsPerRequest) return;
+    throw new LimitError(this.#path, `it asks for more than ${maxUnitsPerRequest} instances`);
   }
 
   #instances(items: readonly unknown[], nameOf: (instance: string) => string): string[] {

@@ -1,4 +1,4 @@
-import { placeholderOption, quadletTypeOf, quadletUnitName } from '@muster/core';
+import { quadletPlaceholderOption, quadletTypeOf, quadletUnitName } from '@muster/core';
 import type { UnitOption } from '@muster/core';
 
 /** Checks for a Quadlet volume or network file, which is embedded in the units that use it. */
@@ -17,6 +17,6 @@ export function quadletPlaceholderOptions(
 ): UnitOption[] {
   const type = quadletTypeOf(path.toLowerCase());
   if (type === null || !/^[ \t]*\[/m.test(text)) return [];
-  const placeholder = placeholderOption(type);
+  const placeholder = quadletPlaceholderOption(type);
   return options.some(({ section }) => section === placeholder.section) ? [] : [placeholder];
 }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { locateOptions } from '@muster/core';
+import { optionsWithLineNumbers } from '@muster/core';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import type { FileTree } from './file-tree.ts';
@@ -266,7 +266,7 @@ test('each line of the merged text leads back to its file', async () => {
     'a/web.service.d/1.conf': '[Service]\nC=1\n[Unit]\nD=1\n',
   });
   const places = units.flatMap((unit) =>
-    [...locateOptions(unit.text ?? '')].map(({ name, line }) => {
+    [...optionsWithLineNumbers(unit.text ?? '')].map(({ name, line }) => {
       const place = locationOfMergedLine(unit, line);
       return `${name} ${path.basename(place.path)}:${place.line}`;
     }),

@@ -1,8 +1,8 @@
 import {
   checkUnitName,
-  embeddedOptions,
-  locateOptions,
-  OptionTotal,
+  optionsToEmbed,
+  optionsWithLineNumbers,
+  OptionSizeLimiter,
   parseUnitName,
   quadletTypeIn,
   quadletUnitName,
@@ -109,7 +109,7 @@ type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;
 /** Parses and merges the files of each unit. Units with a broken file are left out. */
 function readUnits(units: readonly LayeredUnit[], reading: ReadContext): MergedUnit[] {
   const parsed = readFiles(units, reading);
-  const total = new OptionTotal('units');
+  const total = new OptionSizeLimiter('units');
   const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
   for (const path of new Set(units.map((unit) => unit.path))) {
     if (parsed.get(path)?.length !== 0) continue;
@@ -145,7 +145,7 @@ function readFiles(
 ): Map<string, PlacedOption[] | null> {
   const dropIns = [...new Set(units.map((unit) => unit.dropIns))].flat();
   const parsed = new Map<string, PlacedOption[] | null>();
-  const total = new OptionTotal('files');
+  const total = new OptionSizeLimiter('files');
   let size = 0;
   for (const path of new Set([...units.map((unit) => unit.path), ...dropIns])) {
     const text = readTextOrReport(tree, path, report);
@@ -161,7 +161,7 @@ function readFiles(
   return parsed;
 }
 
-function count(total: OptionTotal, path: string, options: readonly UnitOption[]): void {
+function count(total: OptionSizeLimiter, path: string, options: readonly UnitOption[]): void {
   const excess = total.add(options);
   if (excess !== null) throw new LimitError(path, excess);
 }
@@ -175,13 +175,13 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
       ? file
       : undefined;
   };
-  const total = new OptionTotal('files');
+  const total = new OptionSizeLimiter('files');
   return files
     .filter(({ name }) => !isVolumeOrNetwork(name))
     .map((unit) => {
       if (quadletTypeIn(unit) === null) return unit;
       // Embedded options count against the limit again, because each unit gets its own copy.
-      const embedded = embeddedOptions(unit, find);
+      const embedded = optionsToEmbed(unit, find);
       count(total, unit.path, embedded);
       return { ...unit, options: [...unit.options, ...embedded] };
     });
@@ -189,7 +189,7 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
 
 function readOptions(path: string, text: string, report: OnProblem): PlacedOption[] | null {
   try {
-    const options = Array.from(locateOptions(text), ({ section, name, value, line }) => {
+    const options = Array.from(optionsWithLineNumbers(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };
     });
     const added = quadletPlaceholderOptions(path, text, options);

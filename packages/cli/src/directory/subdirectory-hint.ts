@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import { compareNames, hasUnitType } from './file-names.ts';
 import type { DirectoryEntry, FileTree } from './file-tree.ts';
 
@@ -25,7 +25,7 @@ export function subdirectoryHint(directories: readonly string[], tree: FileTree)
     }
   }
   if (found.length === 0) return '';
-  return `; subdirectories are not read, so name one that has unit files: ${some(found, shownDirectories)}`;
+  return `; subdirectories are not read, so name one that has unit files: ${shortList(found, shownDirectories)}`;
 }
 
 function entriesOf(directory: string, tree: FileTree): DirectoryEntry[] {

@@ -1,6 +1,6 @@
 import type { ManifestEntry } from '@muster/core/files';
 import { excerptAroundDifference } from '../output/excerpt.ts';
-import { pluralize, printable, shorten, sizeText } from '../output/plain-text.ts';
+import { pluralize, escapeControls, shorten, sizeText } from '../output/plain-text.ts';
 import type { FileChange, TreeChange, TreeComparison } from './compare-trees.ts';
 
 export const maxListedFiles = 20;
@@ -16,7 +16,7 @@ export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
   const { place, source } = change;
   const head = source === null || source === place ? place : `${place}  (${source})`;
   const [summary, ...details] = describe(change, isFull);
-  return [summary ? `${head}: ${summary}` : head, ...details.map(indented)].map(printable);
+  return [summary ? `${head}: ${summary}` : head, ...details.map(indented)].map(escapeControls);
 }
 
 /** Returns a summary, which may be empty, and then the lines below it. */

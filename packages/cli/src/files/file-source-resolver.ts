@@ -1,12 +1,12 @@
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
 import {
   hostPaths,
   pathBelow,
-  placeOf,
-  readSources,
-  treeOption,
-  writtenTree,
+  fileSourceName,
+  readFileSources,
+  treeLineFor,
+  recordedTreeDigest,
 } from '@muster/core/files';
 import type { Digest, FileSource } from '@muster/core/files';
 import type { PlacedOption } from '../directory/merge-options.ts';
@@ -55,7 +55,7 @@ export class FileSourceResolver {
 
   /** Returns the lines of `[X-Files]`, each with the place of the line that names its source. */
   async linesFor(unit: string, file: PlacedFile): Promise<PlacedOption[]> {
-    const sources = readSources(file).sources.flatMap((source) => {
+    const sources = readFileSources(file).sources.flatMap((source) => {
       const option = file.options[source.index];
       return option === undefined ? [] : [{ source, option }];
     });
@@ -76,7 +76,7 @@ export class FileSourceResolver {
         const read = trees.get(source.index) ?? unknownDigest;
         if (typeof read === 'string') return read;
         const whole = this.#mountPoints.add(read, file, source, trees);
-        return this.#reader.unlessOnlyFinderDiffers(whole, unit, placeOf(source));
+        return this.#reader.unlessOnlyFinderDiffers(whole, unit, fileSourceName(source));
       });
       const isCredential = source.option === 'LoadCredential';
       if (typeof tree !== 'string')
@@ -92,7 +92,7 @@ export class FileSourceResolver {
         for (const [line, text] of unrunnablePrograms(file, source, tree))
           this.#findings.warn(line, text);
       const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
-      lines.push({ ...treeOption({ ...source, digest }), path: option.path, line: option.line });
+      lines.push({ ...treeLineFor({ ...source, digest }), path: option.path, line: option.line });
     }
     return lines;
   }
@@ -122,9 +122,9 @@ export class FileSourceResolver {
   ): Promise<boolean> {
     const wasIgnored = ({ source }: PlacedSource): boolean =>
       /^(?:EnvironmentFile|LoadCredential)/.test(source.option) &&
-      writtenTree(file, source) === null;
+      recordedTreeDigest(file, source) === null;
     if (quadletTypeIn(file) !== null || !sources.every(wasIgnored)) return false;
-    const stored = await this.#reader.storedTrees().catch(nullFor('older-version'));
+    const stored = await this.#reader.storedTrees().catch(nullOnErrorCode('older-version'));
     const family = templateOf(unit) ?? unit;
     const users = stored?.flatMap(({ usedBy }) => usedBy) ?? [];
     const hasFiles = users.some(
@@ -206,7 +206,7 @@ export class FileSourceResolver {
       return read?.tree ?? unknownDigest;
     } catch (error) {
       if (!(error instanceof MissingSourceError)) throw error;
-      const written = writtenTree(file, source);
+      const written = recordedTreeDigest(file, source);
       if (written !== null) return this.#writtenTree(written, placed);
       if (isRequired(placed)) throw error;
       return reader.emptyFile(source.source);

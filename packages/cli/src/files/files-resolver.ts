@@ -1,5 +1,5 @@
-import { locateOptions, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
-import { isTreeOption, readSources } from '@muster/core/files';
+import { optionsWithLineNumbers, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
+import { isTreeOption, readFileSources } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { mergeOptions } from '../directory/merge-options.ts';
 import type { PlacedOption } from '../directory/merge-options.ts';
@@ -66,7 +66,7 @@ export class FilesResolver {
 
   async #bind(unit: string, options: Options): Promise<Options> {
     const own = options.filter((option) => !isTreeOption(option));
-    if (readSources({ options }).sources.length === 0)
+    if (readFileSources({ options }).sources.length === 0)
       return own.length === options.length ? options : own;
     this.#binder ??= new (await import('./file-source-resolver.ts')).FileSourceResolver(
       this.#options,
@@ -114,7 +114,9 @@ function note(
 
 function placedOptions(path: string, text: string): Options {
   try {
-    return mergeOptions([Array.from(locateOptions(text), (option) => ({ ...option, path }))]);
+    return mergeOptions([
+      Array.from(optionsWithLineNumbers(text), (option) => ({ ...option, path })),
+    ]);
   } catch (error) {
     if (error instanceof UnitFileSyntaxError) return [];
     throw error;

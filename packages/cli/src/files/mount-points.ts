@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { InvalidInputError } from '@muster/core';
 import type { UnitFile } from '@muster/core';
-import { downloadKey, mountPointsIn } from '@muster/core/files';
+import { downloadKey, mountPointsToAdd } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import { SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
@@ -46,9 +46,9 @@ export function downloadCacheKey(
   return wanted.length === 0 ? key : hash('sha256', JSON.stringify([key, wanted]));
 }
 
-function pointsIn(...args: Parameters<typeof mountPointsIn>): ManifestEntry[] {
+function pointsIn(...args: Parameters<typeof mountPointsToAdd>): ManifestEntry[] {
   try {
-    return mountPointsIn(...args);
+    return mountPointsToAdd(...args);
   } catch (error) {
     throw error instanceof InvalidInputError ? new SourceError(error.message) : error;
   }

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { leadsOutside } from '@muster/core/files';
+import { symlinkLeavesTree } from '@muster/core/files';
 import { escapeIgnorePattern } from './ignore-rules.ts';
 import { ignoreFileName, isUtf8Name } from './listing.ts';
 import type { ListedFile, SourceListing } from './listing.ts';
@@ -45,7 +45,7 @@ export class SourceErrorCollector {
     } else if (type === 'link') {
       if (!isUtf8Name(target))
         this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
-      else if (leadsOutside(path, target)) {
+      else if (symlinkLeavesTree(path, target)) {
         const problem = `is a link to ${target}, outside of the source`;
         // In node_modules, do not suggest ignoring the link, because the program needs the library.
         if (!/(?:^|\/)node_modules\//.test(path))

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { templateOf } from '@muster/core';
 import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
@@ -112,7 +112,7 @@ export class FileSourceReader {
     const client = connect();
     const manifest = await client
       .treeManifest(digest, signal)
-      .catch(nullFor('not-found'))
+      .catch(nullOnErrorCode('not-found'))
       .catch(nullIfForbidden);
     if (manifest === null) return null;
     const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {

@@ -1,4 +1,4 @@
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 
 const liveMs = 100;
@@ -26,10 +26,10 @@ export class TransferProgress {
 
   show(line: string): void {
     this.#shownAt = Date.now();
-    this.#terminal.progress(printable(line));
+    this.#terminal.progress(escapeControls(line));
     if (this.#terminal.isLive || this.#shownAt - this.#loggedAt < logMs) return;
     this.#loggedAt = this.#shownAt;
-    this.#terminal.printError(printable(line));
+    this.#terminal.printError(escapeControls(line));
   }
 
   /** Shows the line, and yields to the event loop so that signals and I/O are handled. */

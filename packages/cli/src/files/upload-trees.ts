@@ -2,18 +2,18 @@ import { buffer } from 'node:stream/consumers';
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
-import type { Digest, FileEntry, Selection } from '@muster/core/files';
+import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
 import { packFiles } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { pluralize, printable, sizeText } from '../output/plain-text.ts';
+import { pluralize, escapeControls, sizeText } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { changedWhileReadMessage, SourceError } from './local-tree.ts';
 import type { LocalTree, LocalTrees } from './local-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
 /** For each tree, the files that the cluster lacks. */
-export type MissingFiles = ReadonlyMap<Digest, Selection>;
+export type MissingFiles = ReadonlyMap<Digest, FileSelection>;
 
 export interface UploadContext {
   readonly terminal: Terminal;
@@ -58,7 +58,7 @@ export async function findFilesToUpload(
   trees: LocalTrees,
 ): Promise<{ bytes: number; missing: MissingFiles }> {
   const sizes = new Map<string, number>();
-  const missing = new Map<Digest, Selection>();
+  const missing = new Map<Digest, FileSelection>();
   for (const { manifest } of (await treesNeedingUpload(client, trees).catch(nullIfForbidden)) ??
     []) {
     const selection = await client.missingFiles(manifest);
@@ -155,7 +155,7 @@ async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Prom
   if (isText) terminal.print(line);
   else terminal.printError(line);
   for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
-    terminal.printError(printable(`warning: ${warning}`));
+    terminal.printError(escapeControls(`warning: ${warning}`));
 }
 
 type Sent = TreeStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
@@ -163,7 +163,7 @@ type Sent = TreeStoredBody & { readonly bytes: number; readonly files: readonly 
 async function sendTree(
   { client, signal }: UploadContext,
   { manifest, read, label, downloads = [] }: LocalTree,
-  selection: Selection,
+  selection: FileSelection,
   progress: TransferProgress,
 ): Promise<Sent> {
   const files = selectedFiles(manifest, selection);
@@ -191,15 +191,17 @@ async function sendTree(
 function explain(error: unknown, { label }: LocalTree): never {
   if (error instanceof UnreachableError) {
     throw new UnreachableError(
-      `${error.message}; no unit was changed, and the same command goes on sending ${printable(label)}`,
+      `${error.message}; no unit was changed, and the same command goes on sending ${escapeControls(label)}`,
     );
   }
   if (error instanceof FilesMismatchError)
-    throw new OperationError(printable(changedWhileReadMessage(label, error.path ?? '')), {
+    throw new OperationError(escapeControls(changedWhileReadMessage(label, error.path ?? '')), {
       cause: error,
     });
-  if (error instanceof SourceError) throw new OperationError(printable(error.message));
+  if (error instanceof SourceError) throw new OperationError(escapeControls(error.message));
   if (error instanceof ApiError && error.status !== 503)
-    throw new OperationError(printable(`cannot send ${label}: ${error.message}`), { cause: error });
+    throw new OperationError(escapeControls(`cannot send ${label}: ${error.message}`), {
+      cause: error,
+    });
   throw error;
 }

@@ -1,7 +1,7 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
 import type { Columns } from './list.ts';
 
@@ -16,12 +16,12 @@ export function routeColumns(entries: number, isFull: boolean): Columns<Row> {
   return {
     cells: {
       route: ({ name }) => name,
-      units: ({ units }) => some(units, isFull ? Infinity : 2) || '-',
+      units: ({ units }) => shortList(units, isFull ? Infinity : 2) || '-',
       up: ({ up, wanted }) => share(up, wanted),
       proxies: ({ servedBy }) => share(servedBy.length, entries),
       certificate: certificateCell,
       project: ({ project }) => project ?? '-',
-      copies: ({ copies }) => printable(copies.map(copyText).join(', ')) || '-',
+      copies: ({ copies }) => escapeControls(copies.map(copyText).join(', ')) || '-',
     },
     normal,
     wide: [...normal, 'project', 'copies'],
@@ -37,7 +37,7 @@ export function routeTableNotes({ routes, proxies, note }: RoutesBody, isFull: b
     ...proxies.flatMap(({ notes }) => notes),
     ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
   ];
-  return lines.map((line) => printable(withMachineLabels(line, machineLabeler([], isFull))));
+  return lines.map((line) => escapeControls(withMachineLabels(line, machineLabeler([], isFull))));
 }
 
 function share(part: number, all: number): TableCell {

@@ -1,5 +1,5 @@
-import { activityOf, checkNote, isDown, isServing } from '@muster/core';
-import { keptNote } from '@muster/core/recovery';
+import { activityOf, healthCheckNote, isDown, isServing } from '@muster/core';
+import { keptCopyNote } from '@muster/core/recovery';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { compareNames } from '../directory/file-names.ts';
 import type { TableCell } from '../output/table.ts';
@@ -137,7 +137,7 @@ export function unitColumns(
 
 /** Returns the text for the `failure` column, or null if there is nothing to report. */
 export function failureColumnText(row: UnitRow): string | null {
-  return row.failure ?? row.pending ?? checkNote(row) ?? (row.kept ? keptNote : null);
+  return row.failure ?? row.pending ?? healthCheckNote(row) ?? (row.kept ? keptCopyNote : null);
 }
 
 /** Like `isServing`, but also false if a health check fails that is only advisory. */

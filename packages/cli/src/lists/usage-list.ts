@@ -1,6 +1,6 @@
-import { formatBytes, groupBy, printable } from '@muster/core';
-import type { CopyUse } from '@muster/core';
-import type { UseBody } from '@muster/protocol';
+import { formatBytes, groupBy, escapeControls } from '@muster/core';
+import type { CopyUsage } from '@muster/core';
+import type { UsageBody } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 import type { Columns } from './list.ts';
 
@@ -18,10 +18,10 @@ export type UsageSortKey = 'unit' | 'machine' | keyof typeof figures;
 export const usageSortKeys = ['unit', 'machine', ...Object.keys(figures)];
 
 /** Sorts the rows of `top`. Numeric columns are descending, with unmeasured values last. */
-export function sortUsageRows(copies: readonly CopyUse[], order: UsageSortKey): CopyUse[] {
+export function sortUsageRows(copies: readonly CopyUsage[], order: UsageSortKey): CopyUsage[] {
   const { compare } = new Intl.Collator('en', { numeric: true });
-  const label = ({ machine }: CopyUse): string => machineLabel(machine, null, false);
-  const first = (a: CopyUse, b: CopyUse): number => {
+  const label = ({ machine }: CopyUsage): string => machineLabel(machine, null, false);
+  const first = (a: CopyUsage, b: CopyUsage): number => {
     if (order === 'unit') return 0;
     if (order === 'machine') return compare(label(a), label(b));
     return (b[figures[order]] ?? -1) - (a[figures[order]] ?? -1);
@@ -34,9 +34,9 @@ export function sortUsageRows(copies: readonly CopyUse[], order: UsageSortKey): 
 const size = (bytes: number | null): string =>
   bytes === null ? '-' : formatBytes(Math.round(bytes));
 
-export function usageColumns(isFull: boolean): Columns<CopyUse> {
-  const cells: Columns<CopyUse>['cells'] = {
-    unit: ({ unit }) => printable(unit),
+export function usageColumns(isFull: boolean): Columns<CopyUsage> {
+  const cells: Columns<CopyUsage>['cells'] = {
+    unit: ({ unit }) => escapeControls(unit),
     machine: ({ machine }) => machineLabel(machine, null, isFull),
     cpu: ({ cpus }) => (cpus === null ? '-' : `${Math.round(cpus * 100)}%`),
     memory: ({ memoryBytes }) => size(memoryBytes),
@@ -50,16 +50,17 @@ export function usageColumns(isFull: boolean): Columns<CopyUse> {
     },
   };
   const names = Object.keys(cells);
-  return { cells, normal: names, wide: names, nameOf: ({ unit }) => printable(unit) };
+  return { cells, normal: names, wide: names, nameOf: ({ unit }) => escapeControls(unit) };
 }
 
 /** Warns of machines that reported no usage, with at most `most` lines per error code. */
-export function missingUsageWarnings({ missing }: UseBody, most = Infinity): string[] {
+export function missingUsageWarnings({ missing }: UsageBody, most = Infinity): string[] {
   return [...groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
     ...same
       .slice(0, most)
       .map(
-        ({ machine, why }) => `warning: ${machineLabel(machine, null, false)} ${printable(why)}`,
+        ({ machine, why }) =>
+          `warning: ${machineLabel(machine, null, false)} ${escapeControls(why)}`,
       ),
     ...(same.length > most ? [`warning: the same for ${same.length - most} more`] : []),
   ]);

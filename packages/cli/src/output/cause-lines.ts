@@ -1,6 +1,6 @@
 import type { CausesBody } from '@muster/protocol';
 import { machineLabeler, withMachineLabels } from './machine-label.ts';
-import { printable } from './plain-text.ts';
+import { escapeControls } from './plain-text.ts';
 
 type Cause = CausesBody['causes'][number];
 
@@ -18,7 +18,7 @@ export function problemCauseLines({ causes, total }: CausesBody): string[] {
   if (total === 0) return [];
   const lines = causes.flatMap(linesOf);
   const more = total === causes.length ? [] : [`    and ${total - causes.length} more`];
-  return ['  What is wrong:', ...lines.map(printable), ...more];
+  return ['  What is wrong:', ...lines.map(escapeControls), ...more];
 }
 
 function linesOf(cause: Cause): string[] {

@@ -1,14 +1,14 @@
 import { firstFewSentences } from '@muster/core';
-import { votesPhrase } from '@muster/core/recovery';
-import type { Votes } from '@muster/core/recovery';
+import { describeQuorum } from '@muster/core/recovery';
+import type { QuorumStatus } from '@muster/core/recovery';
 import type { ClusterBody } from '@muster/protocol';
 import { absentMachineLines } from './absent-lines.ts';
 import { machineLabel } from './machine-label.ts';
-import { printable } from './plain-text.ts';
+import { escapeControls } from './plain-text.ts';
 import { rebalanceStatusLines } from './rebalance-lines.ts';
 
 /** The text output of `musterctl status` without units. */
-export function clusterStatusLines(cluster: ClusterBody, votes?: Votes): string[] {
+export function clusterStatusLines(cluster: ClusterBody, votes?: QuorumStatus): string[] {
   const { counts, leader, problems, corrupt } = cluster;
   const { closed = 0 } = counts;
   const away = counts.away === 0 ? '' : `, ${counts.away} of them away`;
@@ -18,7 +18,7 @@ export function clusterStatusLines(cluster: ClusterBody, votes?: Votes): string[
   const lines = [
     `Cluster ${cluster.id} at revision ${cluster.revision}`,
     `  Leader: ${leader === null ? 'none: nothing is placed now' : leaderWords(leader)}`,
-    ...(votes === undefined ? [] : [`  ${votesPhrase(votes)}.`]),
+    ...(votes === undefined ? [] : [`  ${describeQuorum(votes)}.`]),
     `  Machines: ${counts.machines}${away}${kept}`,
     `  Units: ${launched} launched, ${loaded} loaded, ${inactive} inactive`,
     ...policyLines(cluster.policy),
@@ -46,7 +46,7 @@ export function clusterStatusLines(cluster: ClusterBody, votes?: Votes): string[
 }
 
 function leaderWords({ machine, hostname }: NonNullable<ClusterBody['leader']>): string {
-  return hostname === undefined ? machine : `${printable(hostname)} (${machine})`;
+  return hostname === undefined ? machine : `${escapeControls(hostname)} (${machine})`;
 }
 
 function hostsLines(problems: ClusterBody['hostsProblems'] = []): string[] {
@@ -54,7 +54,7 @@ function hostsLines(problems: ClusterBody['hostsProblems'] = []): string[] {
   return [
     '  Machines that cannot keep the names of units (set machine.hosts there to another file, or to off):',
     ...firstFewSentences(problems, ({ hostname, problem }) => `${hostname}: ${problem}`).map(
-      (line) => `    ${printable(line)}`,
+      (line) => `    ${escapeControls(line)}`,
     ),
   ];
 }

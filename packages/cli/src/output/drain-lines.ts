@@ -1,6 +1,6 @@
 import type { DrainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
-import { printable } from './plain-text.ts';
+import { escapeControls } from './plain-text.ts';
 import { formatTable } from './table.ts';
 
 /** Formats a table of what a drain would do with each unit of the machine. */
@@ -32,7 +32,7 @@ export function drainBlockerLines(
   nameOf: (id: string) => string,
 ): string[] {
   if (obstacle === null) return [];
-  return [`The ${what} cannot begin now: ${printable(withMachineLabels(obstacle, nameOf))}`];
+  return [`The ${what} cannot begin now: ${escapeControls(withMachineLabels(obstacle, nameOf))}`];
 }
 
 function repetition(to: string | null): string {

@@ -1,4 +1,4 @@
-import { groupReasons, groupText, verdicts } from '@muster/core';
+import { groupByReason, reasonGroupText, machineVerdicts } from '@muster/core';
 import type { ExplanationBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
@@ -23,12 +23,14 @@ export function explanationLines(
 ): string[] {
   const state = status === 'template' ? 'a template' : status;
   const summary = [`${unit} is ${state}: ${reason}`, ...notes.map((note) => `  note: ${note}`)];
-  const rows = verdicts.flatMap((verdict) => {
-    const groups = groupReasons(machines.filter((each) => each.verdict === verdict));
+  const rows = machineVerdicts.flatMap((verdict) => {
+    const groups = groupByReason(machines.filter((each) => each.verdict === verdict));
     return groups.flatMap((group): Row[] => {
       const { length } = group.items;
       if (length > maxSeparateLines && !full) {
-        return [{ cells: [`${length} machines`, verdict, groupText(group)], machines: length }];
+        return [
+          { cells: [`${length} machines`, verdict, reasonGroupText(group)], machines: length },
+        ];
       }
       return group.items.map(({ machine, reason: why }) => {
         return { cells: [machineOf(machine), verdict, why], machines: 1 };

@@ -1,6 +1,6 @@
 import { formatBytes } from '@muster/core';
 
-export { printable } from '@muster/core';
+export { escapeControls } from '@muster/core';
 
 /** Cuts a text to `width` characters, of which the last is then `…`. */
 export function shorten(text: string, width: number): string {

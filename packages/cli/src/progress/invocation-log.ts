@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { printable, shorten } from '../output/plain-text.ts';
+import { escapeControls, shorten } from '../output/plain-text.ts';
 
 /** Identifies one systemd invocation of a unit, which may have left that machine since. */
 interface UnitInvocation {
@@ -67,7 +67,7 @@ function spanAround(entries: readonly Entry[]): Span {
 
 /** Indents, truncates and sanitizes journal lines for printing below a failure. */
 export function indentLogLines(lines: readonly string[]): string[] {
-  return lines.map((line) => `  ${printable(shorten(line.replaceAll('\t', '  '), maxWidth))}`);
+  return lines.map((line) => `  ${escapeControls(shorten(line.replaceAll('\t', '  '), maxWidth))}`);
 }
 
 function parseEntry(line: string): Entry {

@@ -1,7 +1,7 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { RestartsBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
 import type { RestartWaitContext } from './wait-for-restarts.ts';
 
@@ -30,14 +30,14 @@ export async function waitForProxies(name: string, waiting: RestartWaitContext):
       const refused = proxy.machines.find(({ state }) => state === 'refused');
       if (refused !== undefined) {
         const refusal = `HAProxy on ${nameOf(refused)} refuses ${name}, and goes on as before until you correct or remove it: ${refused.reason}`;
-        throw new OperationError(printable(refusal));
+        throw new OperationError(escapeControls(refusal));
       }
       const behind = proxy.machines.filter(({ state }) => state === 'waiting');
       if (behind.length === 0) {
-        for (const line of resultLines(proxy)) print(printable(line));
+        for (const line of resultLines(proxy)) print(escapeControls(line));
         return true;
       }
-      status = printable(`waiting for the proxy on ${some(behind.map(withReason))}`);
+      status = escapeControls(`waiting for the proxy on ${shortList(behind.map(withReason))}`);
       terminal.progress(status);
       if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return false;
       terminal.printError(status);

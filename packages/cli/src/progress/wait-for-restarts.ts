@@ -1,6 +1,6 @@
 import type { RestartsBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
 import { RestartProgress } from './restart-progress.ts';
@@ -21,7 +21,7 @@ export async function waitForRestarts(waiting: RestartWaitContext): Promise<void
   let status = 'waiting for musterd';
   let saidAt = performance.now();
   const say = (waitsFor: string): void => {
-    status = printable(`waiting for ${waitsFor}`);
+    status = escapeControls(`waiting for ${waitsFor}`);
     terminal.progress(status);
     if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return;
     terminal.printError(status);
@@ -32,12 +32,12 @@ export async function waitForRestarts(waiting: RestartWaitContext): Promise<void
     isOver: ({ copies, rollback }) => {
       if (rollback !== undefined) {
         const text = `${rollback}, so the previous value is back. "musterctl credential undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
-        throw new OperationError(printable(text));
+        throw new OperationError(escapeControls(text));
       }
       const { lines, waitsFor, failure } = progress.next(copies, performance.now());
-      for (const line of lines) print(printable(line));
+      for (const line of lines) print(escapeControls(line));
       if (lines.length > 0) saidAt = performance.now();
-      if (failure !== null) throw new OperationError(printable(failure));
+      if (failure !== null) throw new OperationError(escapeControls(failure));
       if (waitsFor !== null) say(waitsFor);
       return waitsFor === null;
     },

@@ -1,6 +1,6 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { AppliedBody, RolloutBody } from '@muster/protocol';
+import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Context } from '../connection/context.ts';
@@ -8,7 +8,7 @@ import { storeAfterTreeUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
 import { shortNameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { pluralize, printable } from '../output/plain-text.ts';
+import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
 import { FailureLogCache, stuckMessage } from './failure-logs.ts';
@@ -75,7 +75,7 @@ async function assertAccepted(apply: Apply): Promise<void> {
   await printResult(apply, 'refused');
   printPlanRefusals(terminal, apply);
   const why = isOther ? `the plan is now ${plan.id}, not "${options.plan}": ` : '';
-  throw new OperationError(printable(`${why}nothing was changed`));
+  throw new OperationError(escapeControls(`${why}nothing was changed`));
 }
 
 async function ask(apply: Apply): Promise<void> {
@@ -96,7 +96,7 @@ function destroyedBy({ changes }: LocatedPlan): number {
   return changes.filter(({ action }) => action === 'destroy').length;
 }
 
-async function store(apply: Apply): Promise<AppliedBody> {
+async function store(apply: Apply): Promise<ProjectAppliedBody> {
   const { client, terminal, project, request, plan, programName } = apply;
   terminal.progress(`Storing revision ${plan.number} of ${project}`);
   try {
@@ -137,7 +137,7 @@ async function followUnfinished(apply: Apply): Promise<void> {
 /** Shows the progress of a rollout. @throws {OperationError} unless it is done in the end */
 export async function followRollout(
   apply: Following,
-  { number, revision }: Pick<AppliedBody, 'number' | 'revision'>,
+  { number, revision }: Pick<ProjectAppliedBody, 'number' | 'revision'>,
 ): Promise<void> {
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
@@ -150,14 +150,14 @@ export async function followRollout(
     const units = new Set(plan.changes.map(({ unit }) => unit));
     if (await untilServed(apply, end.rollout)) {
       const warning = await droppedRequestsWarning(client, units, revision);
-      if (warning !== null) terminal.printError(printable(warning));
+      if (warning !== null) terminal.printError(escapeControls(warning));
     }
   }
   if (!isText) await printResult(apply, end.result, end.rollout && (await runs.added(end.rollout)));
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
     const text = failureText(apply, number, end);
-    throw new OperationError(printable(withMachineLabels(text, machineOf)));
+    throw new OperationError(escapeControls(withMachineLabels(text, machineOf)));
   }
   progress?.showDestroyed();
   if (!isText) return;

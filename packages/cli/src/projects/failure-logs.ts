@@ -2,7 +2,7 @@ import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
 import { shortNameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
 
 type Row = RolloutBody['units'][number];
@@ -52,7 +52,7 @@ export class FailureLogCache {
   /** Formats the failures that have journal lines or a rollback result to show. */
   async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
     await this.fetch(rollout);
-    const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
+    const shown = (text: string): string => escapeControls(withMachineLabels(text, machineOf));
     return rollout.units.flatMap((row) => {
       const { unit, reason, failure } = row;
       const rollback = rollbackLine(row);
@@ -61,7 +61,7 @@ export class FailureLogCache {
         ...(rollback ? [shown(rollback)] : []),
       ];
       if (failure === undefined || more.length === 0) return [];
-      const where = printable(machineOf(failure.machine));
+      const where = escapeControls(machineOf(failure.machine));
       return [`Unit ${unit} failed on ${where}: ${shown(reason ?? '-')}`, ...more];
     });
   }

@@ -1,5 +1,5 @@
 import { commonPrefixLength, excerptAroundDifference } from '../output/excerpt.ts';
-import { printable, shorten } from '../output/plain-text.ts';
+import { escapeControls, shorten } from '../output/plain-text.ts';
 import { formatLocation } from './located-plan.ts';
 import type { LocatedOption } from './located-plan.ts';
 
@@ -25,8 +25,8 @@ export function optionChangeLines(
     .join(', ');
   const end = notes === '' ? '' : `  (${notes})`;
   const { gone, come } = diffOptionValues(
-    option.before.map(printable),
-    option.after.map(printable),
+    option.before.map(escapeControls),
+    option.after.map(escapeControls),
   );
   if (gone.length + come.length === 0) return [`${name} has moved within the file${end}`];
   if (gone.length <= 1 && come.length <= 1) {

@@ -1,4 +1,4 @@
-import { parseIfValid, templateOf } from '@muster/core';
+import { tryParseUnitFile, templateOf } from '@muster/core';
 import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectRequest } from '@muster/protocol';
@@ -57,7 +57,7 @@ export function redactPlanContents(plan: LocatedPlan): LocatedPlan {
 }
 
 function pairsOfNew(text: string): TreeDigestPair[] {
-  const options = parseIfValid(text)?.options ?? [];
+  const options = tryParseUnitFile(text)?.options ?? [];
   return changedTreePairs(
     options.map(({ section, value }) => ({ section, before: [], after: [value] })),
   );

@@ -5,7 +5,7 @@ import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { pluralize, printable, sizeText } from '../output/plain-text.ts';
+import { pluralize, escapeControls, sizeText } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
 import { formatLocation, unknownLocation } from './located-plan.ts';
 import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
@@ -62,13 +62,13 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
 export function planWarningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
   const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
-    printable(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
+    escapeControls(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
   const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true).map(({ unit }) => unit);
   if (unchecked.length === 0) return warnings;
   const advice =
     'with Check=/up or Check=tcp in [X-Fleet], a restart drops no request and a bad version is rolled back; Check=none hides this note';
-  return [...warnings, printable(`note: ${shortNameList(unchecked)}: ${advice}`)];
+  return [...warnings, escapeControls(`note: ${shortNameList(unchecked)}: ${advice}`)];
 }
 
 function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
@@ -93,7 +93,7 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
   const text = `${heading}:`;
   return [
     paintCell(colour === undefined ? text : { text, colour }, 0, style.hasColour),
-    ...lines.map((line) => `  ${printable(line)}`),
+    ...lines.map((line) => `  ${escapeControls(line)}`),
   ];
 }
 
@@ -241,7 +241,9 @@ function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style
       ...(leaves.length === 0 ? [] : [`leaves ${leaves.join(', ')}`]),
       ...(takes.length === 0 ? [] : [`goes to ${takes.join(', ')}`]),
     ];
-    return printable(withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf));
+    return escapeControls(
+      withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf),
+    );
   });
   const more = others.length - shown.length;
   if (more > 0) lines.push(`  … and ${pluralize(more, 'more unit')}`);

@@ -7,7 +7,7 @@ import { importTreeUploader } from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import type { MissingFiles } from '../files/upload-trees.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
 import type { FileLocator, LocatedPlan } from './located-plan.ts';
@@ -70,7 +70,7 @@ export function printPlan(
 
 export function printPlanRefusals(terminal: Terminal, { plan, machineOf }: FetchedPlan): void {
   for (const text of plan.refusals) {
-    terminal.printError(printable(withMachineLabels(text, machineOf)));
+    terminal.printError(escapeControls(withMachineLabels(text, machineOf)));
   }
 }
 
@@ -85,6 +85,6 @@ export function throwUnitErrors(terminal: Terminal, locator: FileLocator, error:
     return `${place}: ${code === 'unit-file' || code === 'unit-file-syntax' ? reason : message}`;
   });
   // Deduplicate, because all instances of a template report the errors in its file.
-  for (const line of new Set(lines)) terminal.printError(printable(line));
+  for (const line of new Set(lines)) terminal.printError(escapeControls(line));
   throw new OperationError('nothing was changed', { cause: error });
 }

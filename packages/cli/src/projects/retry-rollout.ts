@@ -1,4 +1,4 @@
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import type { RetryBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
@@ -25,7 +25,7 @@ export async function retryRollout(
   const client = context.connect();
   const mayBeProject = projectNamePattern.test(target);
   const unless = (asked: Promise<RetryBody>) =>
-    asked.catch(nullFor('not-found')).catch(throwUpgradeHint);
+    asked.catch(nullOnErrorCode('not-found')).catch(throwUpgradeHint);
   const ofProject = mayBeProject ? await unless(client.retryProject(target)) : null;
   const name = ofProject === null ? unitNameOf(target) : target;
   const retry = ofProject ?? (await unless(client.retryUnit(name)));

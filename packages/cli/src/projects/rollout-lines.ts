@@ -1,7 +1,7 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
-import { printable, shorten } from '../output/plain-text.ts';
+import { escapeControls, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -30,7 +30,7 @@ export function revisionSourceText(source: Source): string {
   const { origin, subject, restores } = source;
   const undo = restores === null ? '' : `, back to revision ${restores}`;
   if (origin.commit === undefined) return undo;
-  const quoted = subject === null ? '' : ` "${shorten(printable(subject), subjectWidth)}"`;
+  const quoted = subject === null ? '' : ` "${shorten(escapeControls(subject), subjectWidth)}"`;
   return `${undo}, from ${commitText(source)}${quoted}`;
 }
 
@@ -51,10 +51,10 @@ export function revisionHistoryLines({ revisions }: RevisionsBody, style: Rollou
     commitText(each),
     stateCell(each.state),
     String(each.changed),
-    printable(each.origin.by),
+    escapeControls(each.origin.by),
     ageText(each.origin.at ?? null, style.now),
     each.restores === null
-      ? shorten(printable(each.subject ?? '-'), subjectWidth)
+      ? shorten(escapeControls(each.subject ?? '-'), subjectWidth)
       : `(back to revision ${each.restores})`,
   ]);
   const header = ['REVISION', 'COMMIT', 'STATE', 'CHANGED', 'BY', 'AGE', 'SUBJECT'];
@@ -77,13 +77,13 @@ export function rolloutLines(
     group[0].to ?? 'destroyed',
     stateCell(group[0].state),
     machineNameOrCount([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
-    printable(withMachineLabels(group[0].reason ?? '-', machineOf)),
+    escapeControls(withMachineLabels(group[0].reason ?? '-', machineOf)),
   ]);
   const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
   const when = origin.at === undefined ? '' : `, ${ageText(origin.at, style.now)} ago`;
   return [
     revisionHeading(rollout),
-    `  Applied: by ${printable(origin.by)}${when}`,
+    `  Applied: by ${escapeControls(origin.by)}${when}`,
     `  State: ${stateText(rollout)}`,
     ...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, style.hasColour)]),
   ];
@@ -105,7 +105,7 @@ export function machineNameOrCount(
 
 function stateText({ state, why }: Summary): string {
   if (why === null) return state;
-  return `${state}: ${printable(withMachineLabels(why, machineLabeler([], false)))}`;
+  return `${state}: ${escapeControls(withMachineLabels(why, machineLabeler([], false)))}`;
 }
 
 function stateCell(state: string, text = state): TableCell {
@@ -114,5 +114,5 @@ function stateCell(state: string, text = state): TableCell {
 }
 
 function commitText({ origin }: Source): string {
-  return printable(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
+  return escapeControls(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
 }

@@ -1,7 +1,7 @@
 import { parseUnitName } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { indentLogLines } from '../progress/invocation-log.ts';
 import { messageIntervalMs } from '../progress/poll-operation.ts';
@@ -71,7 +71,7 @@ export class RolloutProgress {
   }
 
   setStatus(text: string): void {
-    this.#status = printable(withMachineLabels(text, this.#machineOf));
+    this.#status = escapeControls(withMachineLabels(text, this.#machineOf));
     this.#terminal.progress(this.#status);
   }
 
@@ -96,7 +96,7 @@ export class RolloutProgress {
     const line = rollbackLine(unit);
     if (line === null || this.#rollbacks.get(unit.unit) === line) return;
     this.#rollbacks.set(unit.unit, line);
-    this.#terminal.printError(printable(withMachineLabels(line, this.#machineOf)));
+    this.#terminal.printError(escapeControls(withMachineLabels(line, this.#machineOf)));
   }
 
   #print({ unit, to, state, machines, reason, failure }: UnitProgress): void {
@@ -111,7 +111,7 @@ export class RolloutProgress {
       return;
     }
     const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
-    this.#terminal.printError(printable(`Unit ${unit} ${state}${where}${why}`));
+    this.#terminal.printError(escapeControls(`Unit ${unit} ${state}${where}${why}`));
     for (const line of indentLogLines(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
 

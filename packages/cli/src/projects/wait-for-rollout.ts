@@ -1,4 +1,4 @@
-import { nullFor, UnreachableError } from '@muster/client';
+import { nullOnErrorCode, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
 import { isUnavailableError } from '../connection/api-errors.ts';
@@ -45,7 +45,7 @@ export async function waitForRollout(
       isAtOnce
         ? client.rollout(project, Math.max(known, revision))
         : client.rolloutAfter(project, known, signal)
-    ).catch(nullFor('not-found'));
+    ).catch(nullOnErrorCode('not-found'));
     // Treat an etcd outage as a failed request, so that a deployment times out instead of hanging.
     if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
     if (rollout?.number === wait.number) await progress?.prepare(rollout);

@@ -1,10 +1,10 @@
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import type { WaitContext } from '../progress/poll-operation.ts';
 import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
@@ -32,7 +32,7 @@ interface Verdict {
  */
 export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
   const { terminal, client, project, machineOf, timeout = proxyTimeoutSeconds } = wait;
-  const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
+  const shown = (text: string): string => escapeControls(withMachineLabels(text, machineOf));
   const done = `the units of ${project} are up`;
   const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>
     evaluateRouteReadiness(answer?.routes ?? { routes: [], proxies: [] }, project);
@@ -41,7 +41,7 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
     timeout,
     ask: async () => {
       // An older musterd has no routes.
-      const routes = await client.routes().catch(nullFor('no-such-path'));
+      const routes = await client.routes().catch(nullOnErrorCode('no-such-path'));
       return { revision: routes?.revision ?? wait.revision, routes };
     },
     isOver: (answer) => {
@@ -55,8 +55,8 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
     goesOn: done,
   });
   const { uncertified } = judge(last);
-  const note = `HTTPS for ${some(uncertified)} waits for a certificate; see musterctl routes`;
-  if (uncertified.length > 0) terminal.printError(printable(`warning: ${note}`));
+  const note = `HTTPS for ${shortList(uncertified)} waits for a certificate; see musterctl routes`;
+  if (uncertified.length > 0) terminal.printError(escapeControls(`warning: ${note}`));
   return last.routes?.routes.some((route) => route.project === project) ?? false;
 }
 

@@ -1,8 +1,8 @@
 import { ApiError, openRemoteRun, UnreachableError } from '@muster/client';
-import type { RemoteResult, RemoteRun, RunChannel } from '@muster/client';
-import { messageOf, printable } from '@muster/core';
-import type { RunRequest } from '@muster/core';
-import type { RunPlaceBody } from '@muster/protocol';
+import type { RemoteRunResult, RemoteRun, RunChannel } from '@muster/client';
+import { messageOf, escapeControls } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
+import type { RunTargetBody } from '@muster/protocol';
 import { exitStatus } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
 import type { Context } from '../connection/context.ts';
@@ -20,8 +20,8 @@ const brokenPipeStatus = 141;
  */
 export async function startAndAttachRun(
   context: Context,
-  place: RunPlaceBody,
-  request: RunRequest,
+  place: RunTargetBody,
+  request: ExecRequest,
 ): Promise<RunExit> {
   const channel = await context.connect().connectRun(place);
   return new Attendant(context, place, request).attend(channel);
@@ -29,8 +29,8 @@ export async function startAndAttachRun(
 
 class Attendant {
   readonly #context: Context;
-  readonly #place: RunPlaceBody;
-  readonly #request: RunRequest;
+  readonly #place: RunTargetBody;
+  readonly #request: ExecRequest;
   /** Whether the run continues after the connection is lost, as jobs and --nohup do. */
   readonly #outlives: boolean;
   #run: RemoteRun | null = null;
@@ -38,7 +38,7 @@ class Attendant {
   /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
   #isGuest = false;
 
-  constructor(context: Context, place: RunPlaceBody, request: RunRequest) {
+  constructor(context: Context, place: RunTargetBody, request: ExecRequest) {
     this.#context = context;
     this.#place = place;
     this.#request = request;
@@ -64,7 +64,7 @@ class Attendant {
     }
   }
 
-  async #begin(channel: RunChannel): Promise<RemoteResult> {
+  async #begin(channel: RunChannel): Promise<RemoteRunResult> {
     let run: RemoteRun;
     try {
       run = await openRemoteRun(channel, this.#request);
@@ -94,7 +94,7 @@ class Attendant {
     }
   }
 
-  async #follow(run: RemoteRun): Promise<RemoteResult> {
+  async #follow(run: RemoteRun): Promise<RemoteRunResult> {
     this.#run = run;
     if (this.#wantsStop && this.#isGuest) this.#leave();
     if (this.#wantsStop) run.stop();
@@ -103,7 +103,7 @@ class Attendant {
     return run.result;
   }
 
-  async #attachAgain(): Promise<RemoteResult> {
+  async #attachAgain(): Promise<RemoteRunResult> {
     const signal = AbortSignal.timeout(attachMs);
     let why = 'there was no answer';
     while (!signal.aborted) {
@@ -146,7 +146,7 @@ class Attendant {
   }
 
   #say(line: string): void {
-    this.#context.terminal.printError(printable(line));
+    this.#context.terminal.printError(escapeControls(line));
   }
 }
 

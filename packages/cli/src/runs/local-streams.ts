@@ -2,13 +2,13 @@ import { createWriteStream } from 'node:fs';
 import type { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import type { RemoteRun } from '@muster/client';
-import type { RunRequest, WindowSize } from '@muster/core';
+import type { ExecRequest, TerminalSize } from '@muster/core';
 
 /** How long EOF is delayed. Ctrl-C also closes piped input, and SIGINT must arrive first. */
 const signalMs = 50;
 
 /** Returns the size and type of the local terminal, or null unless stdin and stdout are TTYs. */
-export function localTerminalInfo(term = ''): NonNullable<RunRequest['terminal']> | null {
+export function localTerminalInfo(term = ''): NonNullable<ExecRequest['terminal']> | null {
   if (!isatty(0) || !isatty(1)) return null;
   return { ...windowSize(), ...(/^[\w.+-]{1,64}$/.test(term) ? { term } : {}) };
 }
@@ -53,6 +53,6 @@ function unblocked(stream: NodeJS.WriteStream & { readonly fd: number }): Writab
 }
 
 /** Falls back to 80x24, because a terminal without a configured size reports 0. */
-function windowSize(): WindowSize {
+function windowSize(): TerminalSize {
   return { rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 };
 }

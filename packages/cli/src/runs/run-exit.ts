@@ -1,4 +1,4 @@
-import type { RunResult } from '@muster/core';
+import type { ExecResult } from '@muster/core';
 
 export interface RunExit {
   readonly status: number;
@@ -14,7 +14,7 @@ const whyStopped = {
   hangup: 'the run was stopped, because it had lost its connection',
 };
 
-export function exitOfRunResult(result: RunResult): RunExit {
+export function exitOfRunResult(result: ExecResult): RunExit {
   switch (result.type) {
     case 'exited': {
       const { exit, stopped } = result;

@@ -1,7 +1,7 @@
-import { startsUnit } from '@muster/core/recovery';
+import { startsAfterAcceptance } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { isRestoreOnHold } from '../progress/wait-for-hold.ts';
 
@@ -84,7 +84,7 @@ function tableOf(
 export function restoreHoldNotes(body: RestoreBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
   return [
-    ...(isRestoreOnHold(body) && body.copies.some(startsUnit)
+    ...(isRestoreOnHold(body) && body.copies.some(startsAfterAcceptance)
       ? ['To keep a unit from starting, stop it first: musterctl stop UNIT']
       : []),
     ...(cordoned.length === 0
@@ -119,7 +119,7 @@ export function missingMachinesMessage(body: RestoreBody): string | null {
 }
 
 export function machineDisplayName({ hostnames }: RestoreBody, machine: string | null): string {
-  return machine === null ? '-' : printable(hostnames[machine] ?? machine.slice(0, 8));
+  return machine === null ? '-' : escapeControls(hostnames[machine] ?? machine.slice(0, 8));
 }
 
 function machineList(body: RestoreBody, ids: readonly string[]): string {

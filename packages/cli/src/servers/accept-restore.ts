@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { startsUnit } from '@muster/core/recovery';
+import { startsAfterAcceptance } from '@muster/core/recovery';
 import type { RestoreBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { assertNotStale } from '../connection/api-errors.ts';
@@ -113,7 +113,7 @@ async function askAndAccept(
     showEffects(run, body, released);
     const machines = missing.length === 1 ? 'Is this machine' : 'Are these machines';
     await confirm(terminal, options, missing.length === 0 ? 'End the hold?' : `${machines} off?`);
-    const starting = [...new Set(copies.filter(startsUnit).map(({ unit }) => unit))];
+    const starting = [...new Set(copies.filter(startsAfterAcceptance).map(({ unit }) => unit))];
     try {
       const seen = { restore: restore?.id ?? '', missing, starting };
       return { revision: (await client.acceptRestore(seen)).revision, released };

@@ -1,4 +1,4 @@
-import type { TurnPlan } from '@muster/core/recovery';
+import type { MaintenanceTurnPlan } from '@muster/core/recovery';
 import { ApiFixture } from '../../../api/src/testing/fixture.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
@@ -10,8 +10,11 @@ let api: ApiFixture;
 afterEach(() => api.close());
 
 /** Runs the verb against a musterd that gives these answers to its POSTs and GETs. */
-async function maintain(posts: TurnPlan[] | null, gets: TurnPlan[] = []): Promise<Ended> {
-  const from = (plans: TurnPlan[]) => (): Promise<TurnPlan> =>
+async function maintain(
+  posts: MaintenanceTurnPlan[] | null,
+  gets: MaintenanceTurnPlan[] = [],
+): Promise<Ended> {
+  const from = (plans: MaintenanceTurnPlan[]) => (): Promise<MaintenanceTurnPlan> =>
     Promise.resolve(plans.shift() ?? { type: 'rest' });
   const maintenance = posts === null ? undefined : { confirm: from(posts), plan: from(gets) };
   api = await ApiFixture.open({ maintenance });
@@ -38,7 +41,7 @@ test('it says when nothing is due', async () => {
   expect(await maintain([])).toMatchObject({ status: 0, out: 'No maintenance is due.\n' });
 });
 
-test.each<[string, TurnPlan[] | null, TurnPlan[]]>([
+test.each<[string, MaintenanceTurnPlan[] | null, MaintenanceTurnPlan[]]>([
   [
     'm1 has failed: it hung',
     [{ type: 'give', ...m1 }],

@@ -2,11 +2,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { checkUnitName, groupBy, hashUnitFile, parseIfValid } from '@muster/core';
+import { checkUnitName, groupBy, hashUnitFile, tryParseUnitFile } from '@muster/core';
 import type { RestoreBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { fileProblem } from '../args/file-problem.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { machineDisplayName } from './accept-lines.ts';
 
 export interface SavedUnitFile {
@@ -44,7 +44,7 @@ export async function saveKeptFiles(
     const host = machineDisplayName(body, machine);
     const texts = await readTexts(client, machine);
     if (texts instanceof ApiError) {
-      problems.push(`${host} does not give its files: ${printable(texts.message)}`);
+      problems.push(`${host} does not give its files: ${escapeControls(texts.message)}`);
       continue;
     }
     for (const { unit, hash, desiredState } of own) {
@@ -52,7 +52,7 @@ export async function saveKeptFiles(
       // Validate the unit name and machine id, as they are untrusted and become path components.
       if (checkUnitName(unit) !== null || !/^[\w-]+$/.test(machine) || !hasHash(text, hash)) {
         problems.push(
-          `${host} does not have the file of ${printable(unit)}: see "systemctl cat" there`,
+          `${host} does not have the file of ${escapeControls(unit)}: see "systemctl cat" there`,
         );
         continue;
       }
@@ -88,7 +88,7 @@ async function readTexts(
 }
 
 function hasHash(text: string, hash: string): boolean {
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   return file !== null && hashUnitFile(file) === hash;
 }
 

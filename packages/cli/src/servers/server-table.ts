@@ -9,11 +9,11 @@ import {
   lostAddressRemedy,
   noMajorityRemedy,
   stoppedMemberRemedy,
-  votesPhrase,
+  describeQuorum,
 } from '@muster/core/recovery';
 import type { ServersBody } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
@@ -32,13 +32,13 @@ export function serverColumns(
     ({ health }: Server): TableCell =>
       health === null ? '-' : cell(health);
   const cells: Readonly<Record<string, (server: Server) => TableCell>> = {
-    server: ({ name }) => printable(name),
+    server: ({ name }) => escapeControls(name),
     address: ({ address, health }) =>
-      health?.lacksAddress === true ? redIf(true, `${address} (lost)`) : printable(address),
+      health?.lacksAddress === true ? redIf(true, `${address} (lost)`) : escapeControls(address),
     vote: ({ member }) => (member?.isLearner === false ? 'yes' : 'no'),
     etcd: (server) => etcdCell(server, servers),
     database: databaseCell,
-    muster: reported(({ version }) => printable(version)),
+    muster: reported(({ version }) => escapeControls(version)),
     free: reported((health) =>
       health.freeBytes === null ? '-' : redIf(isDiskLow(health), formatBytes(health.freeBytes)),
     ),
@@ -68,7 +68,7 @@ function etcdCell({ member, health, busy }: Server, servers: readonly Server[]):
   if (busy !== undefined && (isDown || member === null)) return { text: busy, colour: 'yellow' };
   if (member === null) return '-';
   if (isDown) return redIf(true, member.answers ? 'cut off' : 'down');
-  return printable(member.version ?? health?.member?.version ?? 'up');
+  return escapeControls(member.version ?? health?.member?.version ?? 'up');
 }
 
 function databaseCell({ member, health }: Server): TableCell {
@@ -83,13 +83,14 @@ function databaseCell({ member, health }: Server): TableCell {
 export function serverTableNotes({ isManaged, votes, servers }: ServersBody): string[] {
   const moved = servers
     .filter(({ health }) => health?.lacksAddress === true)
-    .map(({ name }) => `${printable(name)} has lost its address. ${lostAddressRemedy}`);
+    .map(({ name }) => `${escapeControls(name)} has lost its address. ${lostAddressRemedy}`);
   const needsHelp = isManaged && lacksMajority(votes) && moved.length === 0;
   const stopped = servers
     .filter(hasStoppedMember)
     .map(
-      ({ name }) => `${printable(name)} runs, but its etcd does not answer. ${stoppedMemberRemedy}`,
+      ({ name }) =>
+        `${escapeControls(name)} runs, but its etcd does not answer. ${stoppedMemberRemedy}`,
     );
   const help = stopped.length === servers.length ? stopped : [...stopped, noMajorityRemedy];
-  return [`${votesPhrase(votes)}.`, ...moved, ...(needsHelp ? help : [])];
+  return [`${describeQuorum(votes)}.`, ...moved, ...(needsHelp ? help : [])];
 }

@@ -1,14 +1,14 @@
-import type { SeenServer } from '@muster/core/recovery';
+import type { SurveyedServer } from '@muster/core/recovery';
 import { ApiFixture, here } from '../../../api/src/testing/fixture.ts';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
 
 const cli = useCliCluster();
-const dead = (n: number): SeenServer => seenServer(n, silentMember, { health: null });
+const dead = (n: number): SurveyedServer => seenServer(n, silentMember, { health: null });
 let api: ApiFixture;
 
-async function serve(servers: SeenServer[], isManaged = true): Promise<void> {
+async function serve(servers: SurveyedServer[], isManaged = true): Promise<void> {
   const look = () => Promise.resolve({ servers });
   api = await ApiFixture.open({ servers: { isManaged, look, recent: look } });
   api.cluster.store.put('/muster/leader', JSON.stringify({ machine: here, apiUrl: null }));

@@ -1,6 +1,6 @@
 import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
 /** How the cluster differs from a commit that an earlier sync has applied. */
 export interface Drift {
@@ -19,7 +19,7 @@ export interface Drift {
  * @param plan - the plan for the units of the commit, without `prune`, `adopt` and `reset`
  * @param isUndo - whether the current revision is an undo. Earlier ones are in `plan.wasUndone`.
  */
-export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
+export function detectDrift(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
   // A plan without changes still lists the pending steps of the current rollout. Ignore those.
   const changes = plan.changes.filter(
     ({ action }) => plan.hasChanges || action === 'keep' || action === 'leave',
@@ -41,7 +41,7 @@ function differenceOf({ action }: UnitChangeBody, revision: number): string {
 /** Returns a line for each kind of difference, and the remedy. */
 export function driftLines({ cause, units }: Drift): string[] {
   const lines = groupInOrder(units, ({ difference }) => difference).map((group) =>
-    printable(`  ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
+    escapeControls(`  ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
   );
   const remedy =
     cause === 'left'

@@ -1,7 +1,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { formatBytes } from '@muster/core';
 import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
 /** Limits git's buffered output. The file list of a commit reaches it at a million files. */
@@ -52,7 +52,7 @@ export class Git {
     const { env, input, write } = options;
     return new Promise((resolve, reject) => {
       if (this.#signal.aborted)
-        throw new OperationError(printable(redactUrlCredentials(`${failure}: ${tooLate}`)));
+        throw new OperationError(escapeControls(redactUrlCredentials(`${failure}: ${tooLate}`)));
       // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
@@ -101,7 +101,7 @@ export class Git {
         if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxStdoutTextBytes)}`;
         reject(
           new OperationError(
-            printable(redactUrlCredentials(reason === '' ? failure : `${failure}: ${reason}`)),
+            escapeControls(redactUrlCredentials(reason === '' ? failure : `${failure}: ${reason}`)),
           ),
         );
       });

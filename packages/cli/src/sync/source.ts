@@ -1,5 +1,5 @@
 import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { CommitTree } from './commit-tree.ts';
 import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
@@ -46,7 +46,7 @@ export async function resolveRemoteHead(git: Git, source: GitSource): Promise<st
   if (tag !== undefined) missing = `tag ${tag} (${ref})`;
   if (branch !== undefined) missing = `branch ${branch} (${ref})`;
   const hint = ids.has(`refs/tags/${branch}`) ? ', but such a tag: --tag follows it' : '';
-  throw new OperationError(printable(redactUrlCredentials(`${url} has no ${missing}${hint}`)));
+  throw new OperationError(escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)));
 }
 
 /**

@@ -12,7 +12,7 @@ import { readUnitDirectories } from '../directory/read-directory.ts';
 import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
 import type { UploadContext } from '../files/upload-trees.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
@@ -31,7 +31,7 @@ import type { PlanOptions } from '../projects/project-options.ts';
 import { CommitCache, hashJson } from './commit-cache.ts';
 import type { CommitContent } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
-import { driftLines, driftOf } from './drift.ts';
+import { driftLines, detectDrift } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { Git } from './git.ts';
 import { fetchCommit, resolveRemoteHead } from './source.ts';
@@ -147,7 +147,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     if (isHeldError(error)) throw error;
-    terminal.printError(printable(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
+    terminal.printError(escapeControls(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
     if (options.path === undefined)
       terminal.printError('Without --path, its top directory is read.');
     throw error;
@@ -173,7 +173,7 @@ async function readDrift(
     .planProject(project, { units })
     .catch((error: unknown) => throwUnitErrors(terminal, nullLocator, error));
   const isUndo = projects.some((each) => each.project === project && each.restores !== null);
-  return driftOf(plan, isUndo);
+  return detectDrift(plan, isUndo);
 }
 
 /** --reset applies only if there is drift. Otherwise each sync would restart a running rollout. */
@@ -261,5 +261,5 @@ async function printStuck(
   const last = withMachineLabels(stuckMessage(rollout, programName, needsPrune), machineOf);
   for (const line of await new FailureLogCache(client).report(rollout, machineOf))
     terminal.printError(line);
-  terminal.printError(printable(`warning: ${last}`));
+  terminal.printError(escapeControls(`warning: ${last}`));
 }

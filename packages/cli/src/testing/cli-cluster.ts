@@ -5,7 +5,7 @@ import path from 'node:path';
 import { createApiServer } from '@muster/api';
 import type { ApiServer, BackupSource } from '@muster/api';
 import { createApiClient } from '@muster/client';
-import type { Inspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core';
 import { TestKeepers } from '../../../api/src/testing/keepers.ts';
 import { KeptCopies } from '../../../api/src/testing/kept-copies.ts';
 import { ProcessRunner, until } from '../../../api/src/testing/process-runner.ts';
@@ -27,7 +27,7 @@ export const simple = '[Service]\nExecStart=/bin/sleep 1\n';
 
 export const clock = realClock();
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-const inspectorOf = (actives: ReadonlyMap<string, string>): Inspector => ({
+const inspectorOf = (actives: ReadonlyMap<string, string>): UnitInspector => ({
   status: async (unit) => `● ${unit}\n   Active: ${actives.get(unit) ?? 'active (running)'}\n`,
   use: async (units) =>
     units.map((unit) => ({ unit, memoryBytes: 3 * 1024 ** 2, cpuNs: 0, tasks: 2 })),
@@ -85,7 +85,7 @@ export class CliCluster {
   }
 
   /** Creates the API server of a machine. @param inspector - replaces its systemd and journal */
-  createServer(machineId: string, inspector: Inspector = inspectorOf(this.actives)): ApiServer {
+  createServer(machineId: string, inspector: UnitInspector = inspectorOf(this.actives)): ApiServer {
     return createApiServer({
       units: this.cluster.units,
       explainer: createExplainer(),

@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
-  generatorInput,
-  generatorPaths,
-  generatorRefusal,
+  quadletGeneratorInput,
+  quadletGeneratorPaths,
+  quadletGeneratorError,
   mayBeQuadlet,
   parseUnitFile,
 } from '@muster/core';
@@ -21,10 +21,10 @@ export function checkQuadlets(texts: Iterable<readonly [string, string]>): Map<s
   for (const [unit, text] of texts) {
     if (!mayBeQuadlet(text) || asked.has(text)) continue;
     asked.add(text);
-    const generator = generatorPaths('system').find((path) => existsSync(path));
+    const generator = quadletGeneratorPaths('system').find((path) => existsSync(path));
     if (generator === undefined) break;
     try {
-      const refusal = refusalOf(generator, generatorInput(parseUnitFile(text), unit));
+      const refusal = refusalOf(generator, quadletGeneratorInput(parseUnitFile(text), unit));
       if (refusal !== null) refusals.set(unit, refusal);
     } catch {
       // Ignore errors: other checks report bad syntax, and the target machine validates again.
@@ -42,7 +42,7 @@ function refusalOf(generator: string, files: ReadonlyMap<string, string>): strin
       encoding: 'utf8',
       timeout: 10_000,
     });
-    return status === 1 ? generatorRefusal(stderr, directory) : null;
+    return status === 1 ? quadletGeneratorError(stderr, directory) : null;
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -1,7 +1,7 @@
 import type { HomesBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { foldInstanceNames, groupInOrder } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
 /**
  * Names the machines on which these units leave data when they are destroyed.
@@ -20,7 +20,7 @@ export function printLeftoverDataNotice(
     const [{ machine, hostname }] = group;
     const list = foldInstanceNames(group.map(({ unit }) => unit)).join(', ');
     terminal.printError(
-      printable(
+      escapeControls(
         `note: any data of ${list} stay on ${hostname ?? machine}, and a unit of the same name returns to them`,
       ),
     );

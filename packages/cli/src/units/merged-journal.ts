@@ -1,6 +1,6 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import { realTimer } from '@muster/core';
-import { positionAfter } from '@muster/protocol';
+import { journalPositionAfter } from '@muster/protocol';
 import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
@@ -82,7 +82,7 @@ function notePosition(positions: Map<string, JournalPosition>, line: JournalLine
   if (line.type === 'position') positions.set(line.position.machine, line.position);
   if (line.type !== 'entry') return;
   const position = positions.get(line.machine);
-  if (position !== undefined) positions.set(line.machine, positionAfter(position, line));
+  if (position !== undefined) positions.set(line.machine, journalPositionAfter(position, line));
 }
 
 /** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */

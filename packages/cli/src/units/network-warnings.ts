@@ -1,13 +1,13 @@
 import {
-  isPeer,
+  matchesMachineOf,
   lastOption,
   mayBeQuadlet,
   optionValues,
-  parseIfValid,
+  tryParseUnitFile,
   parseRequirements,
   parseUnitName,
-  readPeer,
-  splitFiles,
+  parseMachineOf,
+  splitEmbedded,
   templateOf,
   unquote,
 } from '@muster/core';
@@ -26,14 +26,14 @@ export function splitNetworkWarnings(texts: ReadonlyMap<string, string>): Map<st
   const members = new Map<string, string[]>();
   const globs = new Map<string, string>();
   for (const [unit, text] of texts) {
-    const file = parseIfValid(text);
+    const file = tryParseUnitFile(text);
     if (file === null) continue;
     const { machineOf, machineId, isGlobal } = parseRequirements(file, unit).requirements;
     if (isGlobal) continue;
     if (machineId !== null) together.join(unit, `MachineID=${machineId.slice(0, 8)}`);
     for (const peer of machineOf) {
       together.join(unit, peer);
-      if (readPeer(peer).type === 'glob') globs.set(peer, unit);
+      if (parseMachineOf(peer).type === 'glob') globs.set(peer, unit);
     }
     for (const network of machineLocalNetworks(file)) {
       const units = members.get(network) ?? [];
@@ -42,8 +42,9 @@ export function splitNetworkWarnings(texts: ReadonlyMap<string, string>): Map<st
     }
   }
   for (const [glob, unit] of globs) {
-    const pattern = readPeer(glob);
-    for (const other of texts.keys()) if (isPeer(pattern, other)) together.join(unit, other);
+    const pattern = parseMachineOf(glob);
+    for (const other of texts.keys())
+      if (matchesMachineOf(pattern, other)) together.join(unit, other);
   }
   for (const [network, units] of members) {
     const first = units.find((unit) => !unit.includes('@')) ?? units[0] ?? '';
@@ -86,7 +87,7 @@ const modes = /^(?:bridge|container|default|host|none|ns|pasta|podman|private|sl
 
 /** Returns a container's or pod's named networks that only reach peers on the same machine. */
 function machineLocalNetworks(file: UnitFile): string[] {
-  const { embedded } = splitFiles(file);
+  const { embedded } = splitEmbedded(file);
   const names = ['Container', 'Pod']
     .flatMap((section) => optionValues(file, section, 'Network'))
     .map((value) => unquote(value).replace(/:.*/, ''));

@@ -1,5 +1,10 @@
 import type { ApiError } from '@muster/client';
-import { decodeText, locateOptions, parseIfValid, serializeUnitFile } from '@muster/core';
+import {
+  decodeText,
+  optionsWithLineNumbers,
+  tryParseUnitFile,
+  serializeUnitFile,
+} from '@muster/core';
 import { behaviourByProgram } from '../args/program-behaviour.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import { readLimited } from '../args/read-file.ts';
@@ -57,7 +62,7 @@ function problemText(problem: Problem, source: UnitSource | undefined): string {
 function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
   const { merged, path = null } = source ?? {};
   const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
-  const at = line ?? findLineOfMessage(reason, [...locateOptions(text ?? '')]);
+  const at = line ?? findLineOfMessage(reason, [...optionsWithLineNumbers(text ?? '')]);
   const place =
     merged === undefined ? { path: path ?? name, line: at } : locationOfMergedLine(merged, at);
   return place.line === null ? place.path : `${place.path}:${place.line}`;
@@ -67,7 +72,7 @@ function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined
 function textIfValid(path: string): string | null {
   try {
     const text = decodeText(readLimited(path));
-    return parseIfValid(text) && text;
+    return tryParseUnitFile(text) && text;
   } catch {
     return null;
   }

@@ -1,4 +1,4 @@
-import { locateOptions } from '@muster/core';
+import { optionsWithLineNumbers } from '@muster/core';
 import { findLineOfMessage, verifyUnit } from './verify-unit.ts';
 import type { LintFinding } from './verify-unit.ts';
 
@@ -60,7 +60,7 @@ test.each<[string, string, string, LintFinding[]]>([
 });
 
 const located = [
-  ...locateOptions(`[Unit]
+  ...optionsWithLineNumbers(`[Unit]
 Conflicts=a.service
 Requires=b.service
 

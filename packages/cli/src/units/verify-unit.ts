@@ -2,8 +2,8 @@ import {
   checkUnitFile,
   checkUnitName,
   companionWarnings,
-  locateOptions,
-  onceMisuses,
+  optionsWithLineNumbers,
+  onceJobMisuses,
   parseRequirements,
   parseUnitFile,
   reservedNameProblem,
@@ -56,12 +56,12 @@ export function verifyUnit(
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
   try {
-    const located = [...locateOptions(text)];
+    const located = [...optionsWithLineNumbers(text)];
     const file = parseUnitFile(text);
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
     const lineFor = (message: string): number | null => findLineOfMessage(message, located);
-    const misuses = onceMisuses(file, name, (unit) => {
+    const misuses = onceJobMisuses(file, name, (unit) => {
       const known = findUnit(unit);
       return known && parseRequirements(known.file, unit).requirements.isOnce;
     });

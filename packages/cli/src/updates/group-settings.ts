@@ -1,5 +1,5 @@
-import { parseTimeSpan, parseWindow } from '@muster/core';
-import type { GroupPatch } from '@muster/protocol';
+import { parseTimeSpan, parseUpdateWindow } from '@muster/core';
+import type { UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 
 const maxSlots = 1000;
@@ -8,7 +8,7 @@ const maxSettleMs = 7 * 86_400_000;
 /** Reads the words of `updates set [GROUP] KEY=VALUE…`. @throws {UsageError} */
 export function parseUpdateSettings(words: readonly string[]): {
   readonly group: string;
-  readonly patch: GroupPatch;
+  readonly patch: UpdateGroupPatch;
 } {
   const [first = ''] = words;
   const hasGroup = !first.includes('=');
@@ -20,7 +20,7 @@ export function parseUpdateSettings(words: readonly string[]): {
   };
 }
 
-function readSetting(pair: string): GroupPatch {
+function readSetting(pair: string): UpdateGroupPatch {
   const [, key = '', value = ''] = /^(\w+)=(.*)$/s.exec(pair) ?? [];
   const refuse = (problem: string): never => {
     throw new UsageError(`${JSON.stringify(pair)}: ${problem}`);
@@ -36,7 +36,7 @@ function readSetting(pair: string): GroupPatch {
       return { zone: value === '' ? null : value };
     case 'window': {
       if (value === '') return { window: null };
-      const window = parseWindow(value);
+      const window = parseUpdateWindow(value);
       return typeof window === 'string' ? refuse(window) : { window: value };
     }
     case 'settle': {

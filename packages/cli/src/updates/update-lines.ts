@@ -1,7 +1,7 @@
 import { formatTimeSpan } from '@muster/core';
 import type { UpdatesBody } from '@muster/protocol';
 import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -35,10 +35,10 @@ export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boo
     ...ifSeveral(each.group),
     stateCell(each),
     ageText(each.since, now),
-    printable(
+    escapeControls(
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
     ),
-    printable(each.kernel ?? '-'),
+    escapeControls(each.kernel ?? '-'),
     updateReasonText(each, nameOf),
   ]);
   const absentRows = absent.map(({ machine, group }) => [
@@ -92,7 +92,7 @@ export function hostnameLookup({ machines, absent = [] }: UpdatesBody): (id: str
   const names = new Map(
     [...machines, ...absent].map(({ machine, hostname }) => [machine, hostname]),
   );
-  return (id) => printable(names.get(id) ?? machineLabel(id, null, false));
+  return (id) => escapeControls(names.get(id) ?? machineLabel(id, null, false));
 }
 
 export function updateReasonText(
@@ -102,7 +102,9 @@ export function updateReasonText(
   const progress =
     of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
   const parts = [problem, progress, why === ailment ? null : why];
-  return printable(withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf));
+  return escapeControls(
+    withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf),
+  );
 }
 
 function groupState(

@@ -2,24 +2,24 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { isJobDone } from '../model/job-run.ts';
-import { takesNoUnits } from '../model/maintenance.ts';
+import { isCordonedOrDraining } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { dueUnits, isRolledOut, wantedRevision } from '../projects/pending-writes.ts';
-import type { DueUnit } from '../projects/pending-writes.ts';
+import { dueUnitWrites, isRolledOut, wantedRevision } from '../projects/pending-writes.ts';
+import type { DueUnitWrite } from '../projects/pending-writes.ts';
 import type { KeptCopy } from '../recovery/kept.ts';
 import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
-import { failureOfNewFile } from '../status/failed-change.ts';
-import { isReleased, keptCopiesOf, keptDifference } from '../status/kept-copies.ts';
-import { runContentOf } from '../unit-facts/run-content.ts';
-import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
-import { heldUndos } from './pending-undos.ts';
+import { failureBlockingNewFile } from '../status/failed-change.ts';
+import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '../status/kept-copies.ts';
+import { jobRunContentHash } from '../unit-facts/run-content.ts';
+import { factsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { undosPendingInHold } from './pending-undos.ts';
 import type { PendingUndos } from './pending-undos.ts';
 
 /**
  * What the end of the hold does with a unit on one machine.
- * - `kept-unknown`, `kept-other-text`, `kept-stopped`: the copy is kept. See `keptDifference`.
+ * - `kept-unknown`, `kept-other-text`, `kept-stopped`: the copy is kept. See `keptCopyDifference`.
  * - `kept-second`: the copy is kept, although the unit belongs on another machine that has it too.
  * - `follows`: the backup has the unit like this, but not there. It is assigned there, and keeps
  *   its process. If the unit may not be on that machine, the copy stays kept.
@@ -28,7 +28,7 @@ import type { PendingUndos } from './pending-undos.ts';
  * - `waits`: its machine is not back, and `Sticky=` or `MachineID=` allow no other.
  * - `stops`: a person has stopped, unloaded or destroyed the unit during the hold, also by an undo.
  */
-export const acceptanceOutcomes = [
+export const restoreAcceptanceOutcomes = [
   'kept-unknown',
   'kept-other-text',
   'kept-stopped',
@@ -40,11 +40,11 @@ export const acceptanceOutcomes = [
   'stops',
 ] as const;
 
-export interface AcceptedCopy {
+export interface CopyAfterAcceptance {
   readonly unit: string;
   /** The copy's machine. Null if the unit will start, and the leader has yet to place it. */
   readonly machine: string | null;
-  readonly outcome: (typeof acceptanceOutcomes)[number];
+  readonly outcome: (typeof restoreAcceptanceOutcomes)[number];
   /** The copy is kept, but does not run: it was stopped, has ended, or has `OnPartition=stop`. */
   readonly isDown?: true;
   /** The kept copy has been released, so the records of the backup apply to it. */
@@ -56,12 +56,12 @@ export interface AcceptedCopy {
 }
 
 /** Whether the unit will be started, now or when its machine returns or is forgotten. */
-export function startsUnit({ outcome }: Pick<AcceptedCopy, 'outcome'>): boolean {
+export function startsAfterAcceptance({ outcome }: Pick<CopyAfterAcceptance, 'outcome'>): boolean {
   return outcome === 'starts' || outcome === 'starts-elsewhere' || outcome === 'waits';
 }
 
 /** A unit that was last launched on `machine`, while the restored records point elsewhere. */
-export interface Relocation {
+export interface KeptUnitRelocation {
   readonly unit: string;
   readonly machine: string;
   /** The machines that lose their assignment. */
@@ -70,10 +70,10 @@ export interface Relocation {
   readonly setsHome: boolean;
 }
 
-export interface AcceptancePreview {
+export interface RestoreAcceptancePreview {
   /** The affected copies, sorted by unit. Units that match the backup are omitted. */
-  readonly copies: readonly AcceptedCopy[];
-  readonly relocations: readonly Relocation[];
+  readonly copies: readonly CopyAfterAcceptance[];
+  readonly relocations: readonly KeptUnitRelocation[];
   /** The ids of the machines that are not back, sorted. They will count as lost. */
   readonly missing: readonly string[];
   /** The machines that the backup has cordoned or draining, sorted. They will be cordoned. */
@@ -87,16 +87,16 @@ export interface AcceptancePreview {
 }
 
 /** Predicts what `musterctl accept`, which ends the hold after a restore, does to each unit. */
-export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview {
+export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcceptancePreview {
   const { units, states, assignments, machines, restore, maintenance, projects } = snapshot;
-  const copies: AcceptedCopy[] = [];
-  const relocations: Relocation[] = [];
+  const copies: CopyAfterAcceptance[] = [];
+  const relocations: KeptUnitRelocation[] = [];
   const underWay = [...projects.values()].filter((project) => !isRolledOut(project));
-  const undos = heldUndos(snapshot);
+  const undos = undosPendingInHold(snapshot);
   const launches = new Set(underWay.flatMap((project) => dueLaunches(snapshot, project)));
   for (const unit of [...new Set([...units.keys(), ...states.keys(), ...launches])].sort()) {
     const kept = keptCopiesOf(snapshot, unit);
-    const last = lastLaunched(snapshot, unit);
+    const last = lastLaunchedKeptCopy(snapshot, unit);
     const isGlobal = isGlobalUnit(snapshot, unit);
     const ending = [...(states.get(unit)?.values() ?? [])].filter((each) =>
       stops(snapshot, each, undos),
@@ -120,7 +120,9 @@ export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview 
     copies,
     relocations,
     missing: [...known].filter((id) => !machines.has(id)).sort(),
-    cordoned: [...maintenance.keys()].filter((id) => takesNoUnits(maintenance.get(id))).sort(),
+    cordoned: [...maintenance.keys()]
+      .filter((id) => isCordonedOrDraining(maintenance.get(id)))
+      .sort(),
     rollouts: underWay
       .map(({ name }) => name)
       .filter((name) => !undos.projects.includes(name))
@@ -136,13 +138,13 @@ export function previewAcceptance(snapshot: ClusterSnapshot): AcceptancePreview 
 }
 
 /** Whether a person has stopped or unloaded the unit during the hold. */
-export function isVetoed({ units, restore }: ClusterSnapshot, name: string): boolean {
+export function wasStoppedDuringHold({ units, restore }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
   if (unit === undefined || restore === null || unit.desiredState === 'launched') return false;
   return wasWrittenDuringHold(restore, unit.modRevision);
 }
 
-function endsUnit(undo: DueUnit | undefined): boolean {
+function endsUnit(undo: DueUnitWrite | undefined): boolean {
   return undo?.current?.desiredState === 'launched' && undo.desiredState !== 'launched';
 }
 
@@ -150,7 +152,7 @@ function endsUnit(undo: DueUnit | undefined): boolean {
 function runsAsUndone(
   snapshot: ClusterSnapshot,
   copy: KeptCopy,
-  undo: DueUnit | undefined,
+  undo: DueUnitWrite | undefined,
 ): boolean {
   if (undo?.hash !== copy.hash || undo.desiredState !== copy.kept.desiredState) return false;
   return holdersOf(snapshot, copy.unit).some(({ machine }) => machine === copy.machine);
@@ -159,9 +161,9 @@ function runsAsUndone(
 /** Whether an undo restarts a copy that runs the file of the backup. */
 function goesBack(
   snapshot: ClusterSnapshot,
-  { name, hash, desiredState, current }: DueUnit,
+  { name, hash, desiredState, current }: DueUnitWrite,
 ): boolean {
-  if (desiredState !== 'launched' || isVetoed(snapshot, name)) return false;
+  if (desiredState !== 'launched' || wasStoppedDuringHold(snapshot, name)) return false;
   return holdersOf(snapshot, name).some(({ machine }) => {
     const state = snapshot.states.get(name)?.get(machine);
     if (state === undefined || isDown(state) || state.hash === hash) return false;
@@ -176,22 +178,22 @@ function stops(snapshot: ClusterSnapshot, state: UnitState, undos: PendingUndos)
   if (state.kept === undefined && isDown(state)) return false;
   const isUndone = undos.pruned.has(unit) || endsUnit(undos.changed.get(unit));
   if (isUndone && state.kept === undefined) return true;
-  if (units.has(unit)) return isVetoed(snapshot, unit);
+  if (units.has(unit)) return wasStoppedDuringHold(snapshot, unit);
   return wasWrittenDuringHold(restore, releases.get(unit)?.get(machine)?.modRevision ?? 0);
 }
 
 /** Returns the units that a rollout has yet to create or launch. */
 function dueLaunches(snapshot: ClusterSnapshot, project: Project): string[] {
   const revision = wantedRevision(snapshot, project);
-  return (revision === null ? [] : dueUnits(snapshot, project, revision).due)
+  return (revision === null ? [] : dueUnitWrites(snapshot, project, revision).due)
     .filter((due) => due.desiredState === 'launched' && due.current?.desiredState !== 'launched')
     .map(({ name }) => name)
-    .filter((name) => !isVetoed(snapshot, name));
+    .filter((name) => !wasStoppedDuringHold(snapshot, name));
 }
 
 function awaitsTurn(snapshot: ClusterSnapshot, name: string): boolean {
   const unit = snapshot.units.get(name);
-  if (unit?.rolling === undefined || failureOfNewFile(snapshot, unit) !== null) return false;
+  if (unit?.rolling === undefined || failureBlockingNewFile(snapshot, unit) !== null) return false;
   return holdersOf(snapshot, name).some(({ machine, hash }) => {
     const state = snapshot.states.get(name)?.get(machine);
     return hash !== unit.hash && state?.kept === undefined;
@@ -199,7 +201,7 @@ function awaitsTurn(snapshot: ClusterSnapshot, name: string): boolean {
 }
 
 function isGlobalUnit(snapshot: ClusterSnapshot, unit: string): boolean {
-  return storedFacts(snapshot, unit, snapshot.units.get(unit)?.hash ?? '').isGlobal;
+  return unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '').isGlobal;
 }
 
 function holdersOf({ assignments }: ClusterSnapshot, unit: string): Assignment[] {
@@ -211,7 +213,7 @@ function holdersOf({ assignments }: ClusterSnapshot, unit: string): Assignment[]
  * global, or its assigned machine has it too. One machine's report never takes a unit away from
  * another machine that runs it.
  */
-export function lastLaunched(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
+export function lastLaunchedKeptCopy(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
   const copies = keptCopiesOf(snapshot, unit);
   const rankOf = ({ kept }: KeptCopy): number => (kept.desiredState === 'launched' ? 2 : 1);
   const [last] = copies.toSorted(
@@ -229,9 +231,13 @@ export function lastLaunched(snapshot: ClusterSnapshot, unit: string): KeptCopy 
   return isLaunched || rankOf(last) === 1 ? null : last;
 }
 
-function keptOutcome(snapshot: ClusterSnapshot, copy: KeptCopy, isLast: boolean): AcceptedCopy {
+function keptOutcome(
+  snapshot: ClusterSnapshot,
+  copy: KeptCopy,
+  isLast: boolean,
+): CopyAfterAcceptance {
   const { unit, machine } = copy;
-  const difference = keptDifference(snapshot, copy);
+  const difference = keptCopyDifference(snapshot, copy);
   if (difference === null && isLast) {
     const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
     const isStopped = isLaunched && copy.kept.desiredState === 'loaded';
@@ -244,11 +250,14 @@ function keptOutcome(snapshot: ClusterSnapshot, copy: KeptCopy, isLast: boolean)
     machine,
     outcome: `kept-${difference ?? 'second'}`,
     ...(isDown(copy) ? { isDown: true } : {}),
-    ...(isReleased(snapshot, copy) ? { isReleased: true } : {}),
+    ...(isKeptCopyReleased(snapshot, copy) ? { isReleased: true } : {}),
   };
 }
 
-function relocationTo(snapshot: ClusterSnapshot, { unit, machine, kept }: KeptCopy): Relocation[] {
+function relocationTo(
+  snapshot: ClusterSnapshot,
+  { unit, machine, kept }: KeptCopy,
+): KeptUnitRelocation[] {
   const from = [...(snapshot.assignments.get(unit)?.values() ?? [])]
     .filter((each) => each.machine !== machine || !isHolder(each))
     .map((each) => each.machine)
@@ -267,12 +276,12 @@ function starts(
   unit: string,
   kept: readonly KeptCopy[],
   hash = snapshot.units.get(unit)?.hash ?? '',
-): AcceptedCopy[] {
+): CopyAfterAcceptance[] {
   const record = snapshot.units.get(unit);
   if (record?.desiredState !== 'launched' || isFinished(snapshot, unit, hash)) return [];
   const holders = holdersOf(snapshot, unit);
   if (holders.length + kept.length === 0) return [starting(snapshot, unit, null, 'starts')];
-  const facts = storedFacts(snapshot, unit, hash);
+  const facts = unitFactsIn(snapshot, unit, hash);
   return holders.flatMap(({ machine, modRevision, onPartition }) => {
     if (!snapshot.machines.has(machine)) {
       if (facts.isGlobal) return [];
@@ -293,9 +302,9 @@ function starts(
 /** Whether a job with `Once=yes` will not run, because a run of its content is known. */
 function isFinished(snapshot: ClusterSnapshot, unit: string, hash: string): boolean {
   const { rerun = 0 } = snapshot.units.get(unit) ?? {};
-  const facts = storedFacts(snapshot, unit, hash);
+  const facts = unitFactsIn(snapshot, unit, hash);
   if (!facts.isOnce) return false;
-  const content = runContentOf(snapshot, unit, facts);
+  const content = jobRunContentHash(snapshot, unit, facts);
   const run = snapshot.runs.get(unit)?.runs.findLast((each) => each.content === content);
   if (run === undefined || run.rerun < rerun) return false;
   // An open run can begin only in the boot for which it was permitted.
@@ -308,9 +317,9 @@ function starting(
   snapshot: ClusterSnapshot,
   unit: string,
   machine: string | null,
-  outcome: AcceptedCopy['outcome'],
-): AcceptedCopy {
-  const { isOnce, isSticky } = storedFacts(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
+  outcome: CopyAfterAcceptance['outcome'],
+): CopyAfterAcceptance {
+  const { isOnce, isSticky } = unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
   const state = snapshot.states.get(unit)?.get(machine ?? '');
   const isThere = state !== undefined && (state.answers > 0 || state.kept !== undefined);
   return {

@@ -1,5 +1,5 @@
 import { directorySpecifiers, pathBelow } from '../files/paths.ts';
-import { readSources } from '../files/sources.ts';
+import { readFileSources } from '../files/sources.ts';
 import { readTreeLine } from '../files/tree-lines.ts';
 import { autoPort } from '../model/route.ts';
 import { readHealthCheck } from '../options/health-check.ts';
@@ -11,9 +11,14 @@ import { closestWithin } from '../text/suggestions.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { isPositiveIntegerUpTo, parseStrictBytes, parseStrictMilliCpus } from './amounts.ts';
-import { hasPrefix, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
+import {
+  hasProjectPrefix,
+  isProjectOwnedName,
+  isProjectUnitName,
+  projectPrefix,
+} from './ownership.ts';
 import type { RuleViolation } from './refusal.ts';
-import { formatPortSpan, ownDirectories, spansCoverPorts, splitAtBlanks } from './sandbox.ts';
+import { formatPortSpan, unitOwnedDirectories, spansCoverPorts, splitAtBlanks } from './sandbox.ts';
 import type { SandboxLimits } from './sandbox.ts';
 
 /** The part of `ProjectLimits` that concerns a single text. */
@@ -36,16 +41,18 @@ export function ruleContextOf(
   // A template never runs, so it is checked as instance 1. Real instances are checked separately.
   const instance = isTemplate ? name.replace('@.', '@1.') : name;
   const expand = (text: string): string => expandSpecifiers(text, instance);
-  const destinations = new Set(readSources(file).sources.flatMap((each) => each.destination ?? []));
+  const destinations = new Set(
+    readFileSources(file).sources.flatMap((each) => each.destination ?? []),
+  );
   return {
     ...limits,
-    prefix: prefixOf(limits.project),
+    prefix: projectPrefix(limits.project),
     revision: units,
     instance,
     expand,
     /** Whether the text depends on the instance, and so cannot be checked for a template. */
     isOpen: (text: string): boolean => isTemplate && /%[inN]/.test(text),
-    directories: new Set(ownDirectories(instance, file)),
+    directories: new Set(unitOwnedDirectories(instance, file)),
     destinations: groupBy([...destinations], expand),
     strayCheck: isTemplate ? null : strayCheck(name, file),
   };
@@ -84,7 +91,8 @@ const command: Rule = (value, { expand }) => {
 function dependency(...others: readonly string[]): Rule {
   return (value, { project, revision, expand, isOpen }) => {
     const isKnown = (word: string): boolean =>
-      isOwnUnit(project, expand(word)) && (isOpen(word) || (revision?.has(expand(word)) ?? true));
+      isProjectUnitName(project, expand(word)) &&
+      (isOpen(word) || (revision?.has(expand(word)) ?? true));
     if (splitAtBlanks(value).every((word) => others.includes(word) || isKnown(word))) return null;
     const allowed = ['units that are applied with this one', ...others].join(', ');
     return [
@@ -103,7 +111,9 @@ function started(...others: readonly string[]): Rule {
 }
 
 const patterns: Rule = (value, { project, prefix, expand }) =>
-  splitAtBlanks(expand(value)).every((w) => hasPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w))
+  splitAtBlanks(expand(value)).every(
+    (w) => hasProjectPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w),
+  )
     ? null
     : [
         'confined-dependency',
@@ -111,7 +121,7 @@ const patterns: Rule = (value, { project, prefix, expand }) =>
       ];
 
 const directories: Rule = (value, { project, prefix, expand }) =>
-  splitAtBlanks(value).every((word) => isOwnName(project, expand(word)))
+  splitAtBlanks(value).every((word) => isProjectOwnedName(project, expand(word)))
     ? null
     : [
         'confined-directory',
@@ -132,13 +142,16 @@ function expandPath(path: string, { expand }: RuleContext): string {
 }
 
 function isOwnCredentialPath(path: string, context: RuleContext): boolean {
-  return isOwnName(context.project, pathBelow('/run/credstore', expandPath(path, context)) ?? '');
+  return isProjectOwnedName(
+    context.project,
+    pathBelow('/run/credstore', expandPath(path, context)) ?? '',
+  );
 }
 
 const credential: Rule = (value, context) => {
   const { project, prefix, expand } = context;
   const [id = '', source = id, ...rest] = value.split(':');
-  const isOwn = isOwnName(project, expand(source)) || isOwnCredentialPath(source, context);
+  const isOwn = isProjectOwnedName(project, expand(source)) || isOwnCredentialPath(source, context);
   if (isOwn && rest.length === 0 && /^\w[\w.@-]*$/.test(expand(id))) return null;
   return [
     'confined-credential',
@@ -263,7 +276,7 @@ function destinationFault(
 }
 
 const files: Rule = (value, context) => {
-  const [source] = readSources(fleetLine('Files', value)).sources;
+  const [source] = readFileSources(fleetLine('Files', value)).sources;
   return destinationFault(source?.destination ?? '', context);
 };
 

@@ -22,14 +22,14 @@ export function isPositiveIntegerUpTo(text: string, most: number): boolean {
 }
 
 /** These amounts count against the quota of a project. */
-export interface QuotaUse {
+export interface QuotaUsage {
   readonly memoryBytes: number;
   readonly milliCpus: number;
   readonly units: number;
 }
 
 /** Returns a confined unit's share of the quota, even if it is stopped. Templates use none. */
-export function quotaUseOf(name: string, file: UnitFile): QuotaUse {
+export function quotaUsageOf(name: string, file: UnitFile): QuotaUsage {
   if (parseUnitName(name).isTemplate) return { memoryBytes: 0, milliCpus: 0, units: 0 };
   return {
     memoryBytes: parseStrictBytes(lastOption(file, 'Service', 'MemoryMax') ?? '') ?? 0,

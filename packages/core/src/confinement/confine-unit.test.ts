@@ -4,9 +4,9 @@ import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { escapes } from '../testing/escapes.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { confinementAllowList } from './allow-list.ts';
-import { quotaUseOf } from './amounts.ts';
-import { checkMarkedText, confineUnit } from './confine-unit.ts';
-import { readMark } from './mark.ts';
+import { quotaUsageOf } from './amounts.ts';
+import { verifyConfinedText, confineUnit } from './confine-unit.ts';
+import { readConfinedMark } from './mark.ts';
 import { confinementErrorCodes } from './refusal.ts';
 
 const limits = {
@@ -42,7 +42,7 @@ test.each<readonly [string, string, string]>([
   expect(codes(name, text + added)).toEqual([code]);
   const planted = confined(name, text) + added;
   expect(codes(name, planted)).toEqual([code]);
-  expect(checkMarkedText(name, planted)).toMatchObject([{ code }]);
+  expect(verifyConfinedText(name, planted)).toMatchObject([{ code }]);
 });
 
 test('names and types outside the project are refused', () => {
@@ -83,7 +83,7 @@ test.each([
   'ExecStart=\nExecStart=-web \\\n  --fast\nTasksMax=\n[Unit]\nAfter=network.target shop-web@.service',
 ])('%j passes both checks, and gets no new warning', (lines) => {
   const text = confined(web, service + lines);
-  expect(checkMarkedText(web, text)).toEqual([]);
+  expect(verifyConfinedText(web, text)).toEqual([]);
   const { warnings } = checkUnitFile(parseUnitFile(service + lines), web);
   expect(checkUnitFile(parseUnitFile(text), web)).toMatchObject({ problems: [], warnings });
 });
@@ -92,13 +92,13 @@ test('[Install] is left out, and the agent refuses it', () => {
   const install = '\n[Install]\nAlias=ssh.service\nRequiredBy=sysinit.target\n';
   const text = confined(web, service);
   expect(confined(web, service + install)).toBe(text);
-  expect(checkMarkedText(web, text + install)).toMatchObject([{ code: 'confined-mark' }]);
+  expect(verifyConfinedText(web, text + install)).toMatchObject([{ code: 'confined-mark' }]);
 });
 
 test('the agent misses each line of the sandbox that does not depend on the limits', () => {
   const lines = confined(web, service).split('\n');
   const spare = lines.filter(
-    (_, i) => checkMarkedText(web, lines.toSpliced(i, 1).join('\n')).length === 0,
+    (_, i) => verifyConfinedText(web, lines.toSpliced(i, 1).join('\n')).length === 0,
   );
   expect(spare).toEqual([
     'ExecStart=/bin/web',
@@ -109,12 +109,12 @@ test('the agent misses each line of the sandbox that does not depend on the limi
 
 test('a damaged or newer mark is still a mark, and is refused', () => {
   const text = confined(web, service);
-  expect(readMark(text)).toEqual({ project: 'shop', version: 1 });
-  expect(readMark('[Unit]\nDescription=[X-Muster]\nConfined=shop 1\n')).toBeNull();
+  expect(readConfinedMark(text)).toEqual({ project: 'shop', version: 1 });
+  expect(readConfinedMark('[Unit]\nDescription=[X-Muster]\nConfined=shop 1\n')).toBeNull();
   for (const mark of ['shop 2', 'shop', '']) {
     const other = text.replace('shop 1', mark);
-    expect(readMark(other)).not.toBeNull();
-    expect(checkMarkedText(web, other)).toMatchObject([{ code: 'confined-mark' }]);
+    expect(readConfinedMark(other)).not.toBeNull();
+    expect(verifyConfinedText(web, other)).toMatchObject([{ code: 'confined-mark' }]);
   }
 });
 
@@ -128,12 +128,16 @@ test('a stored text gets the sandbox of the present limits, as in an undo', () =
 
 test('a unit counts with its last amounts, and a template counts nothing', () => {
   const file = parseUnitFile(`${service}CPUQuota=200%\nMemoryHigh=1M\n`);
-  expect(quotaUseOf(web, file)).toEqual({
+  expect(quotaUsageOf(web, file)).toEqual({
     memoryBytes: 1.5 * 1024 ** 3,
     milliCpus: 2000,
     units: 1,
   });
-  expect(quotaUseOf('shop-web@.service', file)).toEqual({ memoryBytes: 0, milliCpus: 0, units: 0 });
+  expect(quotaUsageOf('shop-web@.service', file)).toEqual({
+    memoryBytes: 0,
+    milliCpus: 0,
+    units: 0,
+  });
 });
 
 test('the manual has the allowed options, the sandbox and the codes', () => {

@@ -1,7 +1,12 @@
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import { namedCredentials } from '../unit-file/named-credentials.ts';
-import { lastOption, locateOptions, parseIfValid, serializeUnitFile } from '../unit-file/parser.ts';
+import {
+  lastOption,
+  optionsWithLineNumbers,
+  tryParseUnitFile,
+  serializeUnitFile,
+} from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
@@ -12,21 +17,26 @@ import {
   ruleContextOf,
 } from './allow-list.ts';
 import type { RevisionUnits, RuleContext, UnitTextLimits } from './allow-list.ts';
-import { confinementMarkOption, confinementVersion, readMark } from './mark.ts';
-import { isConfinableName, isOwnName, isOwnUnit, prefixOf } from './ownership.ts';
+import { confinementMarkOption, confinementVersion, readConfinedMark } from './mark.ts';
+import {
+  isConfinableProjectName,
+  isProjectOwnedName,
+  isProjectUnitName,
+  projectPrefix,
+} from './ownership.ts';
 import { refusalForLine, refusalForUnit } from './refusal.ts';
-import type { Refusal, RuleViolation } from './refusal.ts';
+import type { RuleRefusal, RuleViolation } from './refusal.ts';
 import {
   defaultLimitOptions,
   impliedByDynamicUser,
-  sandboxLimitsIn,
+  readSandboxLimits,
   sandboxOptions,
 } from './sandbox.ts';
 
 interface ConfinedUnit {
   /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
   readonly text: string | null;
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly RuleRefusal[];
 }
 
 const maxRefusals = 50;
@@ -43,14 +53,14 @@ export function confineUnit(
   units: RevisionUnits,
 ): ConfinedUnit {
   try {
-    return confineLines(name, [...locateOptions(text)], limits, units);
+    return confineLines(name, [...optionsWithLineNumbers(text)], limits, units);
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
     return refused({ ...refusalForUnit(name, 'confined-syntax', error.reason), line: error.line });
   }
 }
 
-function refused(...refusals: readonly Refusal[]): ConfinedUnit {
+function refused(...refusals: readonly RuleRefusal[]): ConfinedUnit {
   return { text: null, refusals };
 }
 
@@ -104,7 +114,7 @@ function keyOf({ section, name, value }: UnitOption): string {
 /** Returns the lines to drop silently, such as an earlier sandbox that an undo brings back. */
 function tolerated(type: string, file: UnitFile, project: string): UnitOption[] {
   const isMarked = file.options.map(keyOf).includes(keyOf(confinementMarkOption(project)));
-  const earlier = isMarked ? sandboxOptions(type, file, sandboxLimitsIn(project, file)) : [];
+  const earlier = isMarked ? sandboxOptions(type, file, readSandboxLimits(project, file)) : [];
   return [...impliedByDynamicUser, ...earlier];
 }
 
@@ -139,24 +149,27 @@ function foreignCredential(
   { project, prefix, instance }: RuleContext,
 ): RuleViolation | null {
   const named = namedCredentials({ options: [option] }, instance);
-  if (named.every(({ name }) => isOwnName(project, name))) return null;
+  if (named.every(({ name }) => isProjectOwnedName(project, name))) return null;
   return [
     'confined-credential',
     `names a credential that is not one of ${project}: write LoadCredential=${prefix}NAME, and read %d/${prefix}NAME`,
   ];
 }
 
-function nameRefusals(name: string, project: string): Refusal[] {
-  if (!isConfinableName(project) || !isOwnUnit(project, `${prefixOf(project)}a.service`)) {
+function nameRefusals(name: string, project: string): RuleRefusal[] {
+  if (
+    !isConfinableProjectName(project) ||
+    !isProjectUnitName(project, `${projectPrefix(project)}a.service`)
+  ) {
     const message = `a project named ${project} cannot be confined: choose a name that neither systemd nor muster uses, with single dashes between its words`;
     return [refusalForUnit(name, 'confined-name', message)];
   }
-  if (isOwnUnit(project, name)) return [];
-  const message = `the names of a confined project begin with ${prefixOf(project)}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
+  if (isProjectUnitName(project, name)) return [];
+  const message = `the names of a confined project begin with ${projectPrefix(project)}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
   return [refusalForUnit(name, 'confined-name', message)];
 }
 
-function missingAmounts(name: string, file: UnitFile): Refusal[] {
+function missingAmounts(name: string, file: UnitFile): RuleRefusal[] {
   return Object.entries({ MemoryMax: '256M', CPUQuota: '50%' })
     .filter(([option]) => lastOption(file, 'Service', option) === null)
     .map(([option, example]) => {
@@ -167,16 +180,16 @@ function missingAmounts(name: string, file: UnitFile): Refusal[] {
 
 /**
  * Verifies a stored confined text without the project's limits record. The text passes only if
- * confining it again gives the same bytes. An unmarked text is refused, so call `readMark` first.
+ * confining it again gives the same bytes. An unmarked text is refused, so call `readConfinedMark` first.
  */
-export function checkMarkedText(name: string, text: string): readonly Refusal[] {
-  const mark = readMark(text);
+export function verifyConfinedText(name: string, text: string): readonly RuleRefusal[] {
+  const mark = readConfinedMark(text);
   if (mark !== null && mark.version > confinementVersion) {
     const message = `its sandbox has version ${mark.version}, and this musterd knows ${confinementVersion}: upgrade muster on this machine`;
     return [refusalForUnit(name, 'confined-mark', message)];
   }
   if (mark?.version === confinementVersion) {
-    const limits = sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] });
+    const limits = readSandboxLimits(mark.project, tryParseUnitFile(text) ?? { options: [] });
     const again = confineUnit(name, text, { ...limits, hosts: null }, null);
     if (again.text === null || again.text === text) return again.refusals;
   }

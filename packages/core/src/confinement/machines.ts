@@ -1,19 +1,19 @@
 import type { ProjectLimits } from '../model/limits.ts';
 import type { Metadata } from '../model/machine.ts';
 import { metadataMismatch } from '../options/metadata-expression.ts';
-import { readMetadata } from '../options/metadata.ts';
+import { readMetadataOption } from '../options/metadata.ts';
 
-const readings = new WeakMap<ProjectLimits['machines'], ReturnType<typeof readMetadata>>();
+const readings = new WeakMap<ProjectLimits['machines'], ReturnType<typeof readMetadataOption>>();
 
 /**
  * Returns why a project may not use a machine, or null. The conditions are not merged with the
  * unit's `MachineMetadata=`, where another value for the same key would widen them.
  */
-export function machinesMismatch(
+export function projectMachineMismatch(
   { project, machines }: ProjectLimits,
   metadata: Metadata,
 ): string | null {
-  const read = readings.get(machines) ?? readMetadata('--machines', machines);
+  const read = readings.get(machines) ?? readMetadataOption('--machines', machines);
   readings.set(machines, read);
   return read.problems[0] ?? metadataMismatch(read, metadata, `--machines of ${project}`);
 }

@@ -20,7 +20,7 @@ export function confinementMarkOption(project: string): UnitOption {
  * corrupt text still counts as confined. The mark is only a claim, which `checkMarkedText`
  * verifies.
  */
-export function readMark(text: string): ConfinementMark | null {
+export function readConfinedMark(text: string): ConfinementMark | null {
   if (!text.includes('[X-Muster]\n')) return null;
   let isInside = false;
   for (const line of text.split('\n')) {

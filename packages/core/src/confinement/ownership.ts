@@ -2,25 +2,25 @@ import { isProxyCredential } from '../model/credential.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { checkUnitName } from '../unit-file/unit-name.ts';
 
-export function prefixOf(project: string): string {
+export function projectPrefix(project: string): string {
   return `${project}-`;
 }
 
-/** Whether the name is reserved for the project. It may still be invalid; see `isOwnName`. */
-export function hasPrefix(project: string, name: string): boolean {
-  return name.startsWith(prefixOf(project));
+/** Whether the name is reserved for the project. It may still be invalid; see `isProjectOwnedName`. */
+export function hasProjectPrefix(project: string, name: string): boolean {
+  return name.startsWith(projectPrefix(project));
 }
 
 /** Returns the confined project that owns the name of a unit, directory or credential, or null. */
-export function ownerOf(name: string, projects: Iterable<string>): string | null {
-  for (const project of projects) if (hasPrefix(project, name)) return project;
+export function owningProjectOf(name: string, projects: Iterable<string>): string | null {
+  for (const project of projects) if (hasProjectPrefix(project, name)) return project;
   return null;
 }
 
 /** Whether the project may use this name for a directory or a credential. */
-export function isOwnName(project: string, name: string): boolean {
+export function isProjectOwnedName(project: string, name: string): boolean {
   return (
-    hasPrefix(project, name) &&
+    hasProjectPrefix(project, name) &&
     name.length <= 200 &&
     /^[a-z0-9.-]+(?:@[a-z0-9][a-z0-9.-]*)?$/.test(name) &&
     !name.includes('..') &&
@@ -29,18 +29,18 @@ export function isOwnName(project: string, name: string): boolean {
 }
 
 /** Whether the project may have a unit or a template of this name. */
-export function isOwnUnit(project: string, name: string): boolean {
+export function isProjectUnitName(project: string, name: string): boolean {
   const [, stem] = /^(.*[a-z0-9@])\.(?:service|socket|timer)$/.exec(name) ?? [];
   return (
     stem !== undefined &&
     // With `-@`, `%j` is empty, so ` %j;` would start a second command in runs and checks.
     !stem.includes('-@') &&
-    isOwnName(project, stem.replace(/@$/, '@1')) &&
+    isProjectOwnedName(project, stem.replace(/@$/, '@1')) &&
     (checkUnitName(name) ?? reservedNameProblem(name)) === null
   );
 }
 
 /** Whether the project's name is valid as a unit prefix and in the name of a slice. */
-export function isConfinableName(project: string): boolean {
+export function isConfinableProjectName(project: string): boolean {
   return project.length <= 63 && /^[a-z0-9]+(?:-[a-z0-9]+)*$/.test(project);
 }

@@ -1,4 +1,4 @@
-import { printable } from '../text/printable.ts';
+import { escapeControls } from '../text/printable.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 
 /** The error codes of the confinement rules, as listed in docs/reference/confinement.md. */
@@ -20,7 +20,7 @@ export const confinementErrorCodes = [
   'confined-mark',
 ] as const;
 
-export interface Refusal {
+export interface RuleRefusal {
   readonly code: (typeof confinementErrorCodes)[number];
   readonly unit: string;
   /** The line number, from 1. Null if the refusal is about the unit's name or a missing line. */
@@ -32,18 +32,22 @@ export interface Refusal {
 }
 
 /** A violated rule: its code, and a phrase that follows the offending line in the message. */
-export type RuleViolation = readonly [code: Refusal['code'], phrase: string];
+export type RuleViolation = readonly [code: RuleRefusal['code'], phrase: string];
 
 export function refusalForLine(
   unit: string,
   { line, ...option }: UnitOption & { readonly line: number },
   [code, phrase]: RuleViolation,
-): Refusal {
+): RuleRefusal {
   const written = `${option.name}=${option.value.replaceAll('\\\n', ' ')}`;
   const shown = written.length > 200 ? `${written.slice(0, 197)}...` : written;
-  return { code, unit, line, option, message: printable(`${shown} ${phrase}`) };
+  return { code, unit, line, option, message: escapeControls(`${shown} ${phrase}`) };
 }
 
-export function refusalForUnit(unit: string, code: Refusal['code'], message: string): Refusal {
-  return { code, unit, line: null, option: null, message: printable(message) };
+export function refusalForUnit(
+  unit: string,
+  code: RuleRefusal['code'],
+  message: string,
+): RuleRefusal {
+  return { code, unit, line: null, option: null, message: escapeControls(message) };
 }

@@ -29,7 +29,7 @@ export const defaultDenyAddresses: readonly string[] = [
 export const unprivilegedPorts: PortSpan = { first: 1024, last: 65_535 };
 
 /** Returns a project's user name. It is a hash, as `DynamicUser=` would reuse a host's user. */
-export function userOf(project: string): string {
+export function projectUserName(project: string): string {
   return `muster-p-${createHash('sha256').update(project).digest('hex').slice(0, 16)}`;
 }
 
@@ -46,7 +46,7 @@ export function formatPortSpan({ first, last }: PortSpan): string {
 }
 
 /** Whether the word is a valid value for systemd's `IPAddressDeny=`. */
-export function isDenyAddress(word: string): boolean {
+export function isValidDenyAddress(word: string): boolean {
   if (/^(?:any|localhost|link-local|multicast)$/.test(word)) return true;
   const [, address = '', bits = 0] = /^([^/]+)(?:\/(0|[1-9]\d*))?$/.exec(word) ?? [];
   return isIpAddress(address) && Number(bits) <= (address.includes(':') ? 128 : 32);
@@ -103,7 +103,7 @@ export function sandboxOptions(type: string, file: UnitFile, limits: SandboxLimi
   if (type === 'socket') return inSection('Socket', ofControlGroup);
   const states = optionValues(file, 'Service', 'StateDirectory').flatMap(splitAtBlanks);
   return inSection('Service', [
-    `User=${userOf(limits.project)}`,
+    `User=${projectUserName(limits.project)}`,
     ...sameForAll,
     // systemd 257 mounts these directories `noexec`. Their links in /var/lib are made only later.
     ...states.map((name) => `ExecPaths=/var/lib/private/${name}`),
@@ -119,7 +119,7 @@ export function defaultLimitOptions(file: UnitFile): UnitOption[] {
 }
 
 /** Recovers a project's limits from a confined text, dropping values that no limits allow. */
-export function sandboxLimitsIn(project: string, { options }: UnitFile): SandboxLimits {
+export function readSandboxLimits(project: string, { options }: UnitFile): SandboxLimits {
   const values = (name: string) => options.filter((o) => o.name === name).map((o) => o.value);
   const ports = values('SocketBindAllow')
     .map((value) => {
@@ -129,14 +129,14 @@ export function sandboxLimitsIn(project: string, { options }: UnitFile): Sandbox
     .filter(
       ({ first, last }) => first <= last && spansCoverPorts([unprivilegedPorts], first, last),
     );
-  return { project, ports, denyAddresses: values('IPAddressDeny').filter(isDenyAddress) };
+  return { project, ports, denyAddresses: values('IPAddressDeny').filter(isValidDenyAddress) };
 }
 
 /** Returns a confined service without the lines that depend on its limits or muster's version. */
 export function withoutSandbox(project: string, file: UnitFile): UnitFile {
   const keyOf = ({ section, name, value }: UnitOption): string => `[${section}]${name}=${value}`;
   const forced = new Set(
-    sandboxOptions('service', file, sandboxLimitsIn(project, file)).map(keyOf),
+    sandboxOptions('service', file, readSandboxLimits(project, file)).map(keyOf),
   );
   const isMark = ({ name }: UnitOption): boolean => name === 'Confined';
   return { options: file.options.filter((each) => !forced.has(keyOf(each)) && !isMark(each)) };
@@ -172,7 +172,7 @@ export function splitAtBlanks(value: string): string[] {
 }
 
 /** Returns the paths that systemd hands over to the unit's user, such as `/var/lib/shop-db`. */
-export function ownDirectories(name: string, file: UnitFile): string[] {
+export function unitOwnedDirectories(name: string, file: UnitFile): string[] {
   return Object.entries(tops).flatMap(([option, top]) =>
     optionValues(file, 'Service', option)
       .flatMap(splitAtBlanks)

@@ -1,5 +1,5 @@
 import type { UnitFile } from '../unit-file/parser.ts';
-import { boundSources, sourcesFor } from './tree-lines.ts';
+import { sourcesWithDigests, sourcesForArchitecture } from './tree-lines.ts';
 
 /** The requirements that a unit's `Files=` place on a machine. */
 export interface FileRequirements {
@@ -11,11 +11,14 @@ export interface FileRequirements {
 }
 
 export function readFileRequirements(file: UnitFile): FileRequirements {
-  const sources = boundSources(file) ?? [];
+  const sources = sourcesWithDigests(file) ?? [];
   if (sources.length === 0) return {};
-  if (sourcesFor(sources, undefined) !== null) return { files: { architectures: null } };
+  if (sourcesForArchitecture(sources, undefined) !== null)
+    return { files: { architectures: null } };
   const named = new Set(sources.flatMap(({ architecture }) => architecture ?? []));
-  const architectures = [...named].filter((each) => sourcesFor(sources, each) !== null).sort();
+  const architectures = [...named]
+    .filter((each) => sourcesForArchitecture(sources, each) !== null)
+    .sort();
   return { files: { architectures } };
 }
 
@@ -31,7 +34,7 @@ export function architectureMismatch(
 }
 
 /** Explains why a machine may not support the unit's `Files=`. Null if it certainly does. */
-export function unknownFileSupport(
+export function whyFilesMayBeUnsupported(
   needs: FileRequirements['files'],
   machine: { readonly knowsFiles: boolean; readonly architecture?: string | undefined },
 ): string | null {

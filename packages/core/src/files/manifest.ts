@@ -183,7 +183,7 @@ function contentProblem(entry: ManifestEntry): string | null {
   const { path, target } = entry;
   if (target === '' || !isText(target) || isLonger(target, treeLimits.pathBytes))
     return 'is a link without a valid target';
-  return leadsOutside(path, target)
+  return symlinkLeavesTree(path, target)
     ? `is a link to ${JSON.stringify(target)}, outside of it`
     : null;
 }
@@ -192,7 +192,7 @@ function contentProblem(entry: ManifestEntry): string | null {
  * Whether a relative symlink points outside of its tree, and so would mean something else at the
  * destination. This is not a security check, since muster never follows links.
  */
-export function leadsOutside(path: string, target: string): boolean {
+export function symlinkLeavesTree(path: string, target: string): boolean {
   if (target.startsWith('/')) return false;
   let depth = path.split('/').length - 1;
   for (const part of target.split('/')) {

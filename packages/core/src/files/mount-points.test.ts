@@ -1,8 +1,8 @@
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { makeManifest } from './manifest.ts';
 import type { ManifestEntry } from './manifest.ts';
-import { mountPointsIn } from './mount-points.ts';
-import { readSources } from './sources.ts';
+import { mountPointsToAdd } from './mount-points.ts';
+import { readFileSources } from './sources.ts';
 
 /** Reads `a/` as a folder, `a>b` as a link, and anything else as a file. */
 function entry(text: string): ManifestEntry {
@@ -15,11 +15,11 @@ function entry(text: string): ManifestEntry {
 /** @param paths - of the source `top`. Sources with a dot in their name are files. */
 function added(text: string, paths = ''): string {
   const file = parseUnitFile(text);
-  const source = readSources(file).sources.find((each) => each.source.endsWith('top'));
+  const source = readFileSources(file).sources.find((each) => each.source.endsWith('top'));
   if (source === undefined) throw new Error('the file has no source "top"');
   const own = `/ ${paths}`.trim().split(' ').map(entry);
   const ask = (entries: ManifestEntry[]): ManifestEntry[] =>
-    mountPointsIn(file, source, (each) =>
+    mountPointsToAdd(file, source, (each) =>
       each.index === source.index ? entries : [entry(/\w\./.test(each.source) ? '' : '/')],
     );
   const more = ask(own);

@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto';
 import { InvalidInputError } from '../runtime/errors.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import type { ManifestEntry } from './manifest.ts';
-import { layoutOf, mountAround } from './mounts.ts';
-import type { Layout, TreePath, UnitMount } from './mounts.ts';
+import { mountLayoutOf, enclosingMount } from './mounts.ts';
+import type { MountLayout, TreePath, UnitMount } from './mounts.ts';
 import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
-import { placeOf, readSources } from './sources.ts';
+import { fileSourceName, readFileSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
 
 /** The entries of one tree, by their paths. */
-export type Entries = ReadonlyMap<string, ManifestEntry>;
+export type TreeEntriesByPath = ReadonlyMap<string, ManifestEntry>;
 
 type Kind = 'file' | 'folder';
 
@@ -27,31 +27,35 @@ const emptySha256 = createHash('sha256').digest('hex');
  *   if something is mounted inside the source.
  * @throws {InvalidInputError} if another entry is in the way; the message begins with the line
  */
-export function mountPointsIn(
+export function mountPointsToAdd(
   file: UnitFile,
   source: FileSource,
   entriesOf: (source: FileSource) => readonly ManifestEntry[],
 ): ManifestEntry[] {
-  const { sources } = readSources(file);
-  return missingMountPoints(layoutOf(file, pathExpander(null)), placeOf(source), (place) => {
-    const lines = sources.filter((each) => placeOf(each) === place);
-    const chosen = lines.find((each) => each.architecture === source.architecture) ?? lines[0];
-    return byPath(entriesOf(chosen ?? source));
-  });
+  const { sources } = readFileSources(file);
+  return missingMountPoints(
+    mountLayoutOf(file, pathExpander(null)),
+    fileSourceName(source),
+    (place) => {
+      const lines = sources.filter((each) => fileSourceName(each) === place);
+      const chosen = lines.find((each) => each.architecture === source.architecture) ?? lines[0];
+      return indexEntriesByPath(entriesOf(chosen ?? source));
+    },
+  );
 }
 
-export function byPath(entries: readonly ManifestEntry[]): Entries {
+export function indexEntriesByPath(entries: readonly ManifestEntry[]): TreeEntriesByPath {
   return new Map(entries.map((entry) => [entry.path, entry]));
 }
 
-/** Like `mountPointsIn`, for the tree of the source named `place` in a layout. */
+/** Like `mountPointsToAdd`, for the tree of the source named `place` in a layout. */
 export function missingMountPoints(
-  layout: Layout,
+  layout: MountLayout,
   place: string,
-  entriesAt: (place: string) => Entries,
+  entriesAt: (place: string) => TreeEntriesByPath,
 ): ManifestEntry[] {
   const wanted = layout.mounts.flatMap((mount) => {
-    const around = mountAround(layout, mount);
+    const around = enclosingMount(layout, mount);
     if (typeof around?.what !== 'object' || around.what.place !== place) return [];
     const rest = pathBelow(around.target, mount.target) ?? '';
     if (hasSpecifier(rest) || mount.what === 'link') return [];
@@ -64,7 +68,7 @@ export function missingMountPoints(
   if (root?.option === 'RootDirectory' && root.place === place) addBase(entries, root.inside);
   for (const { mount, around, top, rest } of wanted) {
     const kind = kindOf(mount, entriesAt);
-    const path = resolveInTree(entries, top, rest, around.target === '/');
+    const path = resolvePathInTree(entries, top, rest, around.target === '/');
     const problem =
       path === null
         ? 'a link leads out of it'
@@ -82,13 +86,13 @@ export function missingMountPoints(
  * @param isRoot - `from` is the unit's `/`, so that absolute links begin there
  * @returns the path inside the tree, or null if it leaves `from` or the links form a loop
  */
-export function resolveInTree(
-  entries: Entries,
+export function resolvePathInTree(
+  entries: TreeEntriesByPath,
   from: string,
   rest: string,
   isRoot = false,
 ): string | null {
-  const top = from === '' ? '' : resolveInTree(entries, '', from);
+  const top = from === '' ? '' : resolvePathInTree(entries, '', from);
   if (top === null) return null;
   const open = rest.split('/');
   let done: string[] = [];
@@ -109,14 +113,17 @@ export function resolveInTree(
 }
 
 /** Returns whether a tree path is a file or a folder. Null if it is missing or links outside. */
-export function kindInTree(entries: Entries, { inside }: Pick<TreePath, 'inside'>): Kind | null {
-  const path = resolveInTree(entries, '', inside.replaceAll('%%', '%'));
+export function entryKindInTree(
+  entries: TreeEntriesByPath,
+  { inside }: Pick<TreePath, 'inside'>,
+): Kind | null {
+  const path = resolvePathInTree(entries, '', inside.replaceAll('%%', '%'));
   const type = path === null ? undefined : entries.get(path)?.type;
   return type === 'file' || type === 'folder' ? type : null;
 }
 
-function kindOf({ what }: UnitMount, entriesAt: (place: string) => Entries): Kind {
-  if (typeof what === 'object') return kindInTree(entriesAt(what.place), what) ?? 'folder';
+function kindOf({ what }: UnitMount, entriesAt: (place: string) => TreeEntriesByPath): Kind {
+  if (typeof what === 'object') return entryKindInTree(entriesAt(what.place), what) ?? 'folder';
   return what === 'file' ? what : 'folder';
 }
 
@@ -150,7 +157,7 @@ function emptyEntry(type: Kind, path: string): ManifestEntry {
 
 /** Adds the folders and links that systemd's base_filesystem_create() would create in a root. */
 function addBase(entries: Map<string, ManifestEntry>, inside: string): void {
-  const top = resolveInTree(entries, '', inside);
+  const top = resolvePathInTree(entries, '', inside);
   if (top === null || entries.get(top)?.type !== 'folder') return;
   const addLink = (name: string, target: string | undefined): void => {
     const path = joinPaths(top, name);

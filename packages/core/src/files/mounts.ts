@@ -6,11 +6,11 @@ import { hostPaths } from './host-paths.ts';
 import type { HostPath } from './host-paths.ts';
 import { pathBelow } from './paths.ts';
 import type { ExpandPath } from './paths.ts';
-import { placeOf, readSources } from './sources.ts';
+import { fileSourceName, readFileSources } from './sources.ts';
 
 /** A path inside the tree of one `Files=` source. */
 export interface TreePath {
-  /** The name of the source, as returned by `placeOf`. */
+  /** The name of the source, as returned by `fileSourceName`. */
   readonly place: string;
   /** The path relative to the root of the tree, or '' for the root itself. */
   readonly inside: string;
@@ -34,7 +34,7 @@ export interface UnitMount {
 }
 
 /** Where a unit file mounts its trees and other paths. It is the same for all architectures. */
-export interface Layout {
+export interface MountLayout {
   readonly mounts: readonly UnitMount[];
   /** The host paths that lead into trees. */
   readonly paths: readonly (HostPath & TreePath)[];
@@ -53,12 +53,14 @@ const directoryOptions = {
   ConfigurationDirectory: '%E',
 };
 
-export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
-  const sources = new Map(readSources(file).sources.map((each) => [placeOf(each), each]));
+export function mountLayoutOf(file: UnitFile, expand: ExpandPath): MountLayout {
+  const sources = new Map(
+    readFileSources(file).sources.map((each) => [fileSourceName(each), each]),
+  );
   const destinations = [...sources.values()].flatMap(({ index, destination }) => {
     if (destination === null) return [];
     const what = { place: destination, inside: '' };
-    return { line: lineAt(file, index), target: expand(destination), what, destination };
+    return { line: optionLineAt(file, index), target: expand(destination), what, destination };
   });
   const locate = (written: string): TreePath | null => {
     const path = expand(written);
@@ -81,7 +83,7 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
     ...serviceMounts(file, expand),
   ];
   if (root?.option === 'RootDirectory') {
-    mounts.push({ line: lineAt(file, root.index), target: '/', what: root });
+    mounts.push({ line: optionLineAt(file, root.index), target: '/', what: root });
     mounts.push(...implied('folder', ['/proc', '/sys', '/dev', '/run']));
   }
   const insideRoot = mounts.filter(({ target }) => target !== '/');
@@ -91,12 +93,12 @@ export function layoutOf(file: UnitFile, expand: ExpandPath): Layout {
 }
 
 /** Returns the mount that contains another mount's mount point, or null if that is on the host. */
-export function mountAround({ mounts }: Layout, { target }: UnitMount): UnitMount | null {
+export function enclosingMount({ mounts }: MountLayout, { target }: UnitMount): UnitMount | null {
   const others = mounts.filter((each) => each.target !== target);
   return nearest(others, target);
 }
 
-export function lineAt({ options }: UnitFile, index: number): string {
+export function optionLineAt({ options }: UnitFile, index: number): string {
   return `${options[index]?.name}=${options[index]?.value}`;
 }
 
@@ -152,7 +154,11 @@ function serviceMounts(file: UnitFile, expand: ExpandPath): UnitMount[] {
   ];
 }
 
-function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandPath): UnitMount[] {
+function containerMounts(
+  file: UnitFile,
+  paths: MountLayout['paths'],
+  expand: ExpandPath,
+): UnitMount[] {
   const emptied = new Set<string>();
   const mounts = [...file.options.entries()].reverse().flatMap(([index, option]): UnitMount[] => {
     const { section, name } = option;
@@ -162,7 +168,7 @@ function containerMounts(file: UnitFile, paths: Layout['paths'], expand: ExpandP
     if (found === null) return [];
     const what = paths.find((each) => each.index === index) ?? found.what;
     const [target, from] = [expand(found.target), expand(found.from ?? '')];
-    return [{ line: lineAt(file, index), target, what, from }];
+    return [{ line: optionLineAt(file, index), target, what, from }];
   });
   const ofPodman = ['/etc/hosts', '/etc/hostname', '/etc/resolv.conf', '/run/.containerenv'];
   return [...mounts.reverse(), ...implied('file', ofPodman)];

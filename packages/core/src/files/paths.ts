@@ -39,7 +39,7 @@ export function pathExpander(unit: string | null, directories = directorySpecifi
  * Whether expanding the unit's name in a path would inject a `..`, or a character that separates
  * the parts of an option or the lines of a file.
  */
-export function isSpoiledByName(path: string, unit: string): boolean {
+export function unitNameMakesPathUnsafe(path: string, unit: string): boolean {
   const values = (path.match(/%./g) ?? []).map((specifier) => partOfName(specifier, unit));
   return values.some((value) => /[\s"':,$\p{Cc}]|(?:^|\/)\.\.(?:\/|$)/u.test(value));
 }
@@ -49,17 +49,17 @@ function partOfName(specifier: string, unit: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const last = prefix.slice(prefix.lastIndexOf('-') + 1);
   const parts: Readonly<Record<string, string>> = {
-    '%I': unescapedName(instance ?? ''),
-    '%P': unescapedName(prefix),
+    '%I': unescapeUnitNamePart(instance ?? ''),
+    '%P': unescapeUnitNamePart(prefix),
     '%j': last,
-    '%J': unescapedName(last),
-    '%f': `/${unescapedName(instance ?? prefix)}`,
+    '%J': unescapeUnitNamePart(last),
+    '%f': `/${unescapeUnitNamePart(instance ?? prefix)}`,
   };
   return parts[specifier] ?? expandSpecifiers(specifier, unit);
 }
 
 /** Undoes systemd's escapes in a part of a unit's name, and doubles `%` for use in a unit file. */
-export function unescapedName(name: string): string {
+export function unescapeUnitNamePart(name: string): string {
   return name
     .replaceAll('-', '/')
     .replace(/\\x([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))

@@ -2,13 +2,13 @@ import { InvalidInputError } from '../runtime/errors.ts';
 import type { FileEntry, Manifest } from './manifest.ts';
 
 /** A subset of a tree's files, as a bitmap with one bit per manifest entry, lowest bit first. */
-export type Selection = Uint8Array;
+export type FileSelection = Uint8Array;
 
 /** Builds a selection. `isWanted` is called for each file, in the order of the manifest. */
 export function selectFiles(
   { entries }: Manifest,
   isWanted: (file: FileEntry) => boolean,
-): Selection {
+): FileSelection {
   const selection = new Uint8Array(Math.ceil(entries.length / 8));
   for (const [i, entry] of entries.entries()) {
     if (entry.type !== 'file' || !isWanted(entry)) continue;
@@ -21,7 +21,7 @@ export function selectFiles(
  * Returns the files in the order of the manifest, which is their order in a stream.
  * @throws {InvalidInputError} if the selection was not made for this manifest
  */
-export function selectedFiles(manifest: Manifest, selection: Selection): FileEntry[] {
+export function selectedFiles(manifest: Manifest, selection: FileSelection): FileEntry[] {
   const files = manifest.entries.filter(
     (entry, i): entry is FileEntry =>
       entry.type === 'file' && ((selection[i >> 3] ?? 0) & (1 << (i & 7))) !== 0,

@@ -1,9 +1,15 @@
 import { parseUnitFile, serializeUnitFile } from '../unit-file/parser.ts';
-import { readSources } from './sources.ts';
-import { boundSources, sourcesFor, treeOption, treesNamedIn } from './tree-lines.ts';
+import { readFileSources } from './sources.ts';
+import {
+  sourcesWithDigests,
+  sourcesForArchitecture,
+  treeLineFor,
+  treesNamedIn,
+} from './tree-lines.ts';
 
 const sum = 'ab'.repeat(32);
-const read = (...lines: string[]) => readSources(parseUnitFile(['[X-Fleet]', ...lines].join('\n')));
+const read = (...lines: string[]) =>
+  readFileSources(parseUnitFile(['[X-Fleet]', ...lines].join('\n')));
 
 test('a URL may have a port and colons, and options follow the destination', () => {
   const url = 'https://example.com:8443/a%20b.tgz?t=1:2';
@@ -53,9 +59,9 @@ test('a later line replaces one with the same destination and architecture', () 
     'Files=c:/a',
   );
   expect(sources.map(({ source }) => source)).toEqual(['c', 'b']);
-  expect(sourcesFor(sources, 'arm64')).toMatchObject([{ source: 'b' }]);
-  expect(sourcesFor(sources, 'x86-64')).toMatchObject([{ source: 'c' }]);
-  expect(sourcesFor(sources.slice(1), 'x86-64')).toBeNull();
+  expect(sourcesForArchitecture(sources, 'arm64')).toMatchObject([{ source: 'b' }]);
+  expect(sourcesForArchitecture(sources, 'x86-64')).toMatchObject([{ source: 'c' }]);
+  expect(sourcesForArchitecture(sources.slice(1), 'x86-64')).toBeNull();
 });
 
 test('relative host paths are sources, and names of volumes and credentials are not', () => {
@@ -82,18 +88,18 @@ test('relative host paths are sources, and names of volumes and credentials are 
 
 test('a text binds its sources only with one line for each, in their order', () => {
   const file = parseUnitFile('[X-Fleet]\nFiles=a:/a\nFiles=b:/b\n');
-  const bound = readSources(file).sources.map((each, i) => ({
+  const bound = readFileSources(file).sources.map((each, i) => ({
     ...each,
     digest: `${i}`.repeat(64),
   }));
-  const lines = bound.map(treeOption);
+  const lines = bound.map(treeLineFor);
   const withLines = (options: typeof lines) => ({ options: [...file.options, ...options] });
-  expect(boundSources(withLines(lines))).toEqual(bound);
+  expect(sourcesWithDigests(withLines(lines))).toEqual(bound);
   expect(treesNamedIn(serializeUnitFile(withLines(lines)))).toEqual([
     '0'.repeat(64),
     '1'.repeat(64),
   ]);
   for (const wrong of [[], lines.slice(1), lines.toReversed(), [...lines, ...lines]]) {
-    expect(boundSources(withLines(wrong))).toBeNull();
+    expect(sourcesWithDigests(withLines(wrong))).toBeNull();
   }
 });

@@ -44,7 +44,7 @@ const architectures = [
 const example = 'an example is Files=../dist:/opt/shop';
 
 /** Reads a unit's `Files=` sources. The result is the same for a template and its instances. */
-export function readSources(file: UnitFile): ParsedFileSources {
+export function readFileSources(file: UnitFile): ParsedFileSources {
   const byPlace = new Map<string, FileSource>();
   let problems: string[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {
@@ -75,7 +75,7 @@ export function readSources(file: UnitFile): ParsedFileSources {
 }
 
 /** Returns a source's name: its destination, or else its path. Architectures share the name. */
-export function placeOf({ destination, source }: FileSource): string {
+export function fileSourceName({ destination, source }: FileSource): string {
   return destination ?? source;
 }
 

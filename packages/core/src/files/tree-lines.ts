@@ -1,6 +1,6 @@
 import type { Digest } from '../model/tree.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
-import { placeOf, readSources } from './sources.ts';
+import { fileSourceName, readFileSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
 
 /**
@@ -14,12 +14,12 @@ export function mayHaveTrees(text: string): boolean {
   return text.includes(`[${filesSection}]\n`);
 }
 
-export interface BoundSource extends FileSource {
+export interface SourceWithDigest extends FileSource {
   readonly digest: Digest;
 }
 
 /** Returns the `Tree=` line that records the digest of a source. */
-export function treeOption(bound: BoundSource): UnitOption {
+export function treeLineFor(bound: SourceWithDigest): UnitOption {
   const { digest, destination, source, architecture } = bound;
   const only = architecture === null ? '' : `:arch=${architecture}`;
   const value = `sha256:${digest}:${destination ?? source}${only}`;
@@ -36,12 +36,12 @@ export function readTreeLine(value: string): { digest: Digest; place: string } |
  * Returns the sources with their digests. Null unless `[X-Files]` has one line for each source, in
  * order. A text that an older version stored may lack these lines, and then ships no files.
  */
-export function boundSources(file: UnitFile): BoundSource[] | null {
+export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
   const lines = file.options.filter(({ section }) => section === filesSection);
-  const bound = readSources(file).sources.flatMap((source, i) => {
+  const bound = readFileSources(file).sources.flatMap((source, i) => {
     const line = lines[i];
     const digest = readTreeLine(line?.name === 'Tree' ? line.value : '')?.digest;
-    const fits = digest !== undefined && treeOption({ ...source, digest }).value === line?.value;
+    const fits = digest !== undefined && treeLineFor({ ...source, digest }).value === line?.value;
     return [fits ? { ...source, digest } : null];
   });
   return bound.length === lines.length && bound.every((each) => each !== null) ? bound : null;
@@ -52,10 +52,10 @@ export function isTreeOption({ section, name }: UnitOption): boolean {
 }
 
 /** Returns the digest that a `Tree=` line anywhere in the file gives for this source, or null. */
-export function writtenTree(file: UnitFile, source: FileSource): Digest | null {
+export function recordedTreeDigest(file: UnitFile, source: FileSource): Digest | null {
   for (const { value } of file.options.filter(isTreeOption)) {
     const digest = readTreeLine(value)?.digest;
-    if (digest !== undefined && treeOption({ ...source, digest }).value === value) return digest;
+    if (digest !== undefined && treeLineFor({ ...source, digest }).value === value) return digest;
   }
   return null;
 }
@@ -67,7 +67,7 @@ export function treesNamedIn(text: string): Digest[] {
 }
 
 /** Returns the source name and digest of each `Tree=` line, also in an installed unit file. */
-export function placesOfTrees(text: string): [place: string, digest: Digest][] {
+export function treeDigestsBySource(text: string): [place: string, digest: Digest][] {
   const lines = text.matchAll(/^Tree=sha256:([0-9a-f]{64}):(.*?)(?::arch=[\w-]+)?$/gm);
   return [...lines].map(([, digest = '', place = '']) => [place, digest]);
 }
@@ -76,12 +76,12 @@ export function placesOfTrees(text: string): [place: string, digest: Digest][] {
  * Returns the source of each destination on a machine. A line for its architecture wins over one
  * for all machines. Null if a destination has neither.
  */
-export function sourcesFor<T extends FileSource>(
+export function sourcesForArchitecture<T extends FileSource>(
   sources: readonly T[],
   architecture: string | undefined,
 ): T[] | null {
-  const chosen = [...new Set(sources.map(placeOf))].map((place) => {
-    const lines = sources.filter((each) => placeOf(each) === place);
+  const chosen = [...new Set(sources.map(fileSourceName))].map((place) => {
+    const lines = sources.filter((each) => fileSourceName(each) === place);
     return (
       lines.find((each) => each.architecture === architecture) ??
       lines.find((each) => each.architecture === null)

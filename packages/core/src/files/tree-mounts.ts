@@ -5,18 +5,18 @@ import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 import { serviceBooleanOption } from './mounts.ts';
-import type { Layout, TreePath } from './mounts.ts';
+import type { MountLayout, TreePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
 /** A container image inside a tree. podman cannot look it up by path, so it is given a name. */
-export interface StoredImage {
+export interface ImageInTree {
   /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
   readonly source: string;
   /** The name for podman, whose tag begins with the digest of the tree. */
   readonly name: string;
 }
 
-export const storedImageRepository = 'localhost/muster-files';
+export const treeImageRepository = 'localhost/muster-files';
 
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
 export interface MountContext {
@@ -31,19 +31,19 @@ export interface MountContext {
 }
 
 /** Rewrites a stored unit file so that systemd or podman mounts its trees from the local store. */
-export function placeFiles(
+export function addTreeMounts(
   file: UnitFile,
-  layout: Layout,
+  layout: MountLayout,
   placement: MountContext,
-): { file: UnitFile; image: StoredImage | null } {
+): { file: UnitFile; image: ImageInTree | null } {
   const options = [...file.options];
-  let image: StoredImage | null = null;
+  let image: ImageInTree | null = null;
   // Paths are replaced back to front, so that the offsets of others in the line stay valid.
   for (const found of layout.paths.toReversed()) {
     const option = options[found.index];
     if (option === undefined) continue;
     const [before, after] = [option.value.slice(0, found.start), option.value.slice(found.end)];
-    let value = withSharedLabel(option.name, before + storePath(found, placement) + after);
+    let value = withSharedSelinuxLabel(option.name, before + storePath(found, placement) + after);
     if (option.name === 'Image') {
       const reference = expandSpecifiers(after.replace('"', ''), placement.unit);
       image = storedImage(before.replace('"', ''), found, reference, placement);
@@ -67,7 +67,7 @@ function storePath({ place, inside }: TreePath, { treeAt }: MountContext): strin
 }
 
 /** Makes a volume's SELinux label shared, as a private one would lock other containers out. */
-export function withSharedLabel(option: string, value: string): string {
+export function withSharedSelinuxLabel(option: string, value: string): string {
   if (option !== 'Volume' && option !== 'Mount') return value;
   return value
     .replace(/(?<=[:,])Z(?=[,"]|$)/g, 'z')
@@ -79,18 +79,18 @@ function storedImage(
   { place, inside }: TreePath,
   reference: string,
   { treeAt }: MountContext,
-): StoredImage {
+): ImageInTree {
   const { digest, path } = treeAt(place);
   // One tree can contain several images, so the tag also identifies the image within the tree.
   const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
   return {
     source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
-    name: `${storedImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
+    name: `${treeImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
   };
 }
 
 function destinationsOf(
-  { mounts }: Layout,
+  { mounts }: MountLayout,
   placement: MountContext,
 ): { from: string; to: string }[] {
   return mounts.flatMap(({ what, destination }) =>
@@ -100,7 +100,7 @@ function destinationsOf(
   );
 }
 
-function containerLines(layout: Layout, placement: MountContext, hasImage: boolean): Line[] {
+function containerLines(layout: MountLayout, placement: MountContext, hasImage: boolean): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
   return [
     ...destinationsOf(layout, placement).map(({ from, to }): Line => [
@@ -112,7 +112,7 @@ function containerLines(layout: Layout, placement: MountContext, hasImage: boole
   ];
 }
 
-function serviceLines(file: UnitFile, layout: Layout, placement: MountContext): Line[] {
+function serviceLines(file: UnitFile, layout: MountLayout, placement: MountContext): Line[] {
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
@@ -130,7 +130,7 @@ function serviceLines(file: UnitFile, layout: Layout, placement: MountContext): 
   return lines;
 }
 
-function rootLines(file: UnitFile, layout: Layout, { hostsFile }: MountContext): Line[] {
+function rootLines(file: UnitFile, layout: MountLayout, { hostsFile }: MountContext): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.
@@ -146,7 +146,7 @@ function rootLines(file: UnitFile, layout: Layout, { hostsFile }: MountContext):
 }
 
 /** Whether the unit's root directory is a tree, and it does not mount its own `/etc/hosts`. */
-export function needsHostsFile({ root, mounts }: Layout): boolean {
+export function needsHostsFile({ root, mounts }: MountLayout): boolean {
   return (
     root !== null && mounts.some(({ line, target }) => line === null && target === '/etc/hosts')
   );

@@ -1,15 +1,15 @@
 import type { Address } from '../model/address.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
-import type { Change } from '../model/change.ts';
+import type { RollingChange } from '../model/change.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
-import type { Home } from '../model/home.ts';
-import type { Runs } from '../model/job-run.ts';
+import type { StickyHome } from '../model/home.ts';
+import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
-import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
+import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Rebalance, RequestedMoves } from '../model/move.ts';
-import type { Notified, NotifySettings } from '../model/notify.ts';
+import type { AlertState, NotifySettings } from '../model/notify.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
 import type { TimerRecord } from '../model/timer.ts';
@@ -17,9 +17,9 @@ import type { Digest, Keepers, Tree, TreeCopy } from '../model/tree.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { UpdateGroup } from '../model/update.ts';
-import type { Release } from '../recovery/kept.ts';
+import type { KeptCopyRelease } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
-import type { ServerTurn } from '../recovery/server-health.ts';
+import type { MaintenanceTurn } from '../recovery/server-health.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 import { MusterError } from '../runtime/errors.ts';
 
@@ -49,12 +49,12 @@ export interface ClusterSnapshot {
   readonly states: ByUnitAndMachine<UnitState>;
   readonly addresses: ByUnitAndMachine<Address>;
   /** By unit, including destroyed units. A home that cannot be parsed is only in `corrupt`. */
-  readonly homes: ReadonlyMap<string, Home>;
+  readonly homes: ReadonlyMap<string, StickyHome>;
   /** The runs of `Once=yes` jobs by unit, including destroyed units. */
-  readonly runs: ReadonlyMap<string, Runs>;
+  readonly runs: ReadonlyMap<string, JobRuns>;
   readonly timers: ReadonlyMap<string, TimerRecord>;
   /** The rolling changes, by template, or by unit name for a unit that is not an instance. */
-  readonly changes: ReadonlyMap<string, Change>;
+  readonly changes: ReadonlyMap<string, RollingChange>;
   readonly credentials: ReadonlyMap<string, Credential>;
   /** The routed hosts, by host name. */
   readonly routes: ReadonlyMap<string, RouteHost>;
@@ -65,7 +65,7 @@ export interface ClusterSnapshot {
   /** Null if notifications are off. */
   readonly notify: NotifySettings | null;
   /** The delivery state of alerts. Null if no cause has begun since alerts were turned on. */
-  readonly notified: Notified | null;
+  readonly notified: AlertState | null;
   readonly trees: ReadonlyMap<Digest, Tree>;
   /** The trees that each machine has on disk, by machine id and then by digest. */
   readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeCopy>>;
@@ -73,9 +73,9 @@ export interface ClusterSnapshot {
   readonly keepers: Keepers | null;
   /** Null if muster has never restored this cluster. */
   readonly restore: Restore | null;
-  readonly releases: ByUnitAndMachine<Release>;
+  readonly releases: ByUnitAndMachine<KeptCopyRelease>;
   /** Null if no server has the turn to maintain its member of etcd. */
-  readonly serverTurn: ServerTurn | null;
+  readonly serverTurn: MaintenanceTurn | null;
   readonly leader: Leader | null;
   /** Null if the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;
@@ -86,7 +86,7 @@ export interface ClusterSnapshot {
   /** Null if no move is under way, except those of a rebalance. */
   readonly moves: RequestedMoves | null;
   /** The machines that were declared lost, by machine id. */
-  readonly losses: ReadonlyMap<string, Loss>;
+  readonly losses: ReadonlyMap<string, MachineLoss>;
   /** The cordons, drains and reboots, by machine id. */
   readonly maintenance: ReadonlyMap<string, Maintenance>;
   /** Mod revision of `last-cordon`. 0 if no machine has ever been cordoned. */
@@ -138,13 +138,13 @@ export interface ClusterView {
 export interface ChangedRecords {
   /** If true, any record may have changed, and the other fields are meaningless. */
   readonly isAll: boolean;
-  /** Names of units whose `Unit`, `Placement`, `Home` or `Runs` may have changed. */
+  /** Names of units whose `Unit`, `Placement`, `StickyHome` or `JobRuns` may have changed. */
   readonly units: ReadonlySet<string>;
   /** Ids of machines whose `Machine`, `MachineSettings` or `Maintenance` may have changed. */
   readonly machines: ReadonlySet<string>;
   /** Names of units of which an `Address` may have changed. */
   readonly addresses: ReadonlySet<string>;
-  /** Names of templates and units whose `Change` may have changed. */
+  /** Names of templates and units whose `RollingChange` may have changed. */
   readonly changes: ReadonlySet<string>;
   /** Names of credentials that may have changed. */
   readonly credentials: ReadonlySet<string>;
@@ -152,7 +152,7 @@ export interface ChangedRecords {
   readonly files: ReadonlySet<string>;
   /** For each unit, the machines whose `Assignment` may have changed. */
   readonly assignments: ReadonlyMap<string, ReadonlySet<string>>;
-  /** For each unit, the machines whose `UnitState` or `Release` may have changed. */
+  /** For each unit, the machines whose `UnitState` or `KeptCopyRelease` may have changed. */
   readonly states: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
@@ -166,7 +166,7 @@ export function untilSnapshot(
 ): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {
-      const snapshot = readableSnapshot(view);
+      const snapshot = snapshotOrNull(view);
       if (!signal.aborted && (snapshot === null || !fits(snapshot))) return;
       unsubscribe();
       signal.removeEventListener('abort', check);
@@ -179,7 +179,7 @@ export function untilSnapshot(
 }
 
 /** Returns the snapshot, or null while the view is unreadable. `onChange` fires on recovery. */
-export function readableSnapshot(view: View): ClusterSnapshot | null {
+export function snapshotOrNull(view: View): ClusterSnapshot | null {
   try {
     return view.snapshot();
   } catch (error) {

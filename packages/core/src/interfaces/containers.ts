@@ -1,4 +1,4 @@
-import type { StoredImage } from '../files/tree-mounts.ts';
+import type { ImageInTree } from '../files/tree-mounts.ts';
 import type { Digest } from '../model/tree.ts';
 
 /** The text of a Quadlet unit, with its `Files=` paths pointing into the local tree store. */
@@ -8,14 +8,14 @@ export interface QuadletSource {
   readonly text: string;
   /** The image in the unit's own files, if any. It stays while `isKept` holds for its tree. */
   readonly storedImage?:
-    (StoredImage & { readonly isKept: (tree: Digest) => Promise<boolean> }) | null;
+    (ImageInTree & { readonly isKept: (tree: Digest) => Promise<boolean> }) | null;
 }
 
 /**
  * The podman of this machine. All methods are idempotent, and none affects running containers. A
  * method that fails throws an error whose message is one sentence for the user.
  */
-export interface Containers {
+export interface ContainerRuntime {
   /** Runs podman's generator. `Systemd.writeFile` accepts the result with the source's hash. */
   generate(source: QuadletSource): Promise<string>;
   /**

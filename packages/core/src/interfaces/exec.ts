@@ -1,7 +1,7 @@
 import type { ProcessExit } from '../model/exit-status.ts';
 import { MusterError } from '../runtime/errors.ts';
 
-export interface WindowSize {
+export interface TerminalSize {
   readonly rows: number;
   readonly columns: number;
 }
@@ -16,7 +16,7 @@ type RunWork =
   | { readonly type: 'own-command' }
   | { readonly type: 'job' };
 
-export interface RunRequest {
+export interface ExecRequest {
   /** An idempotency key of 8 to 32 random hex digits. A known id never starts anything. */
   readonly id: string;
   /** The boot id from the machine's presence. The request is refused in any other boot. */
@@ -25,7 +25,7 @@ export interface RunRequest {
   readonly unit: string;
   readonly work: RunWork;
   /** With a terminal, all output is `stdout`. `term` is the value of `$TERM`. */
-  readonly terminal?: WindowSize & { readonly term?: string };
+  readonly terminal?: TerminalSize & { readonly term?: string };
   /** The command outlives its caller and musterd. It has no input, and logs to the journal. */
   readonly nohup?: boolean;
   /** The machine stops the run after this time. */
@@ -51,7 +51,7 @@ type ExecRefusalCode =
   | 'cannot-start';
 
 /** A request of `musterctl run` was refused, and has started nothing. */
-export class RunRefusedError extends MusterError {
+export class ExecRefusedError extends MusterError {
   readonly code: ExecRefusalCode;
 
   constructor(code: ExecRefusalCode, message: string) {
@@ -61,7 +61,7 @@ export class RunRefusedError extends MusterError {
 }
 
 /** How a command ended. `stopped` says why muster ended it. Each `reason` is a full sentence. */
-export type RunResult =
+export type ExecResult =
   | {
       readonly type: 'exited';
       readonly exit: ProcessExit;
@@ -70,13 +70,13 @@ export type RunResult =
   | { readonly type: 'not-started'; readonly reason: string }
   | { readonly type: 'unknown'; readonly reason: string };
 
-export interface RunOutput {
+export interface ExecOutput {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Uint8Array;
 }
 
 /** Connects one caller to a running command. No member throws or rejects, even after it ends. */
-export interface RunHandle {
+export interface ExecHandle {
   /** The systemd unit that runs the command: the transient copy, or the job's own service. */
   readonly unit: string;
   /** This is false if the id was known, or the job was running already. */
@@ -85,13 +85,13 @@ export interface RunHandle {
    * Read this stream once, to its end, and then await `result`. The command blocks while nobody
    * reads. For a job and with `nohup`, the output is the journal, from the start if the id is new.
    */
-  readonly output: AsyncIterable<RunOutput>;
-  readonly result: Promise<RunResult>;
+  readonly output: AsyncIterable<ExecOutput>;
+  readonly result: Promise<ExecResult>;
   /** Writes to stdin, and resolves when more may be written. Input that is not read is dropped. */
   write(data: Uint8Array): Promise<void>;
   /** Closes the command's stdin. */
   endInput(): void;
-  resize(size: WindowSize): void;
+  resize(size: TerminalSize): void;
   /** Stops the run as `systemctl stop` does. The rest of the output and the result still come. */
   stop(): void;
   /**
@@ -102,12 +102,12 @@ export interface RunHandle {
 }
 
 /** Executes the commands of `musterctl run` on this machine, each at most once. */
-export interface Runner {
+export interface ExecRunner {
   /**
    * Starts a run, or attaches to the one with this id. A result is kept for ten minutes.
-   * @throws {RunRefusedError}
+   * @throws {ExecRefusedError}
    */
-  open(request: RunRequest): Promise<RunHandle>;
+  open(request: ExecRequest): Promise<ExecHandle>;
   /**
    * Stops the commands of a unit, or of all instances of a template, and waits until they end.
    * @returns the `unit` of each command that was running

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
-import type { HomeContent } from '../model/home.ts';
+import type { StickyHomeContent } from '../model/home.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
@@ -16,7 +16,7 @@ import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
  * - `away`: musterd was stopped there, so that the machine gets no new units.
  * - `unreadable`: the machine's record cannot be parsed.
  */
-export const verdicts = [
+export const machineVerdicts = [
   'holds',
   'takes',
   'leaves',
@@ -27,10 +27,10 @@ export const verdicts = [
   'away',
   'unreadable',
 ] as const;
-type Verdict = (typeof verdicts)[number];
+type Verdict = (typeof machineVerdicts)[number];
 
 /** Why a machine cannot take a unit. */
-export interface Refusal {
+export interface PlacementRefusal {
   /** A human-readable explanation of the refusal. */
   readonly reason: string;
   /** The other unit that is in the way. */
@@ -39,7 +39,7 @@ export interface Refusal {
   readonly scarce?: string;
 }
 
-export interface MachineVerdict extends Refusal {
+export interface MachineVerdict extends PlacementRefusal {
   readonly machine: string;
   readonly verdict: Verdict;
 }
@@ -74,7 +74,7 @@ export interface Explanation {
  * - `data-absent`: it is sticky, and the machine with its data is absent.
  * - `unreadable`: one of its records cannot be parsed.
  */
-export const pendingCodes = [
+export const pendingUnitCodes = [
   'placing',
   'no-leader',
   'refused',
@@ -82,7 +82,7 @@ export const pendingCodes = [
   'data-absent',
   'unreadable',
 ] as const;
-export type PendingUnitCode = (typeof pendingCodes)[number];
+export type PendingUnitCode = (typeof pendingUnitCodes)[number];
 
 /** A loaded or launched unit that no present machine has. */
 export interface PendingUnit {
@@ -95,7 +95,7 @@ export interface PendingUnit {
 }
 
 /** A unit that would move because of a change to other units. */
-export interface SideEffect {
+export interface PlacementSideEffect {
   readonly unit: string;
   /** Machines that the unit would leave. Sorted by id. */
   readonly leaves: readonly string[];
@@ -113,7 +113,7 @@ export interface SideEffect {
 export const restartOrders = ['successor-first', 'in-place'] as const;
 
 /** How a rolling change restarts a unit with a health check while no other instance is up. */
-export interface RestartWay {
+export interface RestartStrategy {
   readonly order: (typeof restartOrders)[number];
   /** A human-readable explanation, which refers to the unit as "it". */
   readonly reason: string;
@@ -122,13 +122,13 @@ export interface RestartWay {
 /**
  * The result of a dry run: the cluster after the leader has carried out everything that follows.
  */
-export interface Preview {
+export interface PlacementPreview {
   /** The requested units, in the order of the request. */
   readonly units: readonly Explanation[];
   /** The other units that would move as a result, sorted by name. */
-  readonly others: readonly SideEffect[];
+  readonly others: readonly PlacementSideEffect[];
   /** The restart strategy of each unit that needs one. Absent if none does. */
-  readonly ways?: ReadonlyMap<string, RestartWay>;
+  readonly ways?: ReadonlyMap<string, RestartStrategy>;
 }
 
 /**
@@ -140,11 +140,11 @@ export interface Preview {
  * - `held`: it could go, but must not be stopped, as with `MaxUnavailable=0`.
  * - `failed`: it did not run on the other machines that were tried.
  */
-export const departures = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] as const;
+export const drainDepartureTypes = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] as const;
 
-export interface UnitDeparture {
+export interface DrainDeparture {
   readonly unit: string;
-  readonly type: (typeof departures)[number];
+  readonly type: (typeof drainDepartureTypes)[number];
   /** The target machine. Null if it is not known yet, or the unit does not move. */
   readonly to: string | null;
   readonly order: MoveOrder | null;
@@ -193,11 +193,11 @@ export interface Explainer {
       /** Units that would be destroyed only after `units` have been placed. */
       readonly destroyedLater?: readonly string[];
       /** The homes that the change would also write. A null value removes a home. */
-      readonly homes?: ReadonlyMap<string, HomeContent | null>;
+      readonly homes?: ReadonlyMap<string, StickyHomeContent | null>;
       /** The names in `units` whose new file would come as a rolling change. */
       readonly rolling?: readonly string[];
     },
-  ): Preview;
+  ): PlacementPreview;
   /** Returns why each unit waits for its turn in a rolling change, omitting units that do not. */
   turns(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, string>;
   /** Like `turns`, and says whether the waiting will end by itself. */
@@ -214,7 +214,7 @@ export interface Explainer {
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
   /** Returns what a drain does, or would do, with each unit of the machine, sorted by unit. */
-  drain(snapshot: ClusterSnapshot, machine: string, isForced: boolean): readonly UnitDeparture[];
+  drain(snapshot: ClusterSnapshot, machine: string, isForced: boolean): readonly DrainDeparture[];
   /**
    * Plans the move of a unit, and of the units tied to it, to a machine. Returns the reason as a
    * string if they cannot be moved there now.

@@ -1,11 +1,11 @@
 import { MusterError } from '../runtime/errors.ts';
-import type { Holder } from '../model/access.ts';
+import type { Identity } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
-import type { Change } from '../model/change.ts';
+import type { RollingChange } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
-import type { Home } from '../model/home.ts';
-import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
+import type { StickyHome } from '../model/home.ts';
+import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
@@ -62,15 +62,15 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'machine', Machine, 'machine'>
   | BeforeAndAfter<'settings', MachineSettings, 'machine'>
   | BeforeAndAfter<'credential', Credential, 'name'>
-  | BeforeAndAfter<'home', Home, 'unit'>
-  | BeforeAndAfter<'change', Change, 'name'>
-  | BeforeAndAfter<'holder', Holder>
+  | BeforeAndAfter<'home', StickyHome, 'unit'>
+  | BeforeAndAfter<'change', RollingChange, 'name'>
+  | BeforeAndAfter<'holder', Identity>
   | BeforeAndAfter<'leader', Leader>
   | BeforeAndAfter<'brake', Brake>
   | BeforeAndAfter<'policy', Policy>
   | BeforeAndAfter<'rebalance', Rebalance>
   | BeforeAndAfter<'restore', Restore>
-  | BeforeAndAfter<'loss', Loss, 'machine'>
+  | BeforeAndAfter<'loss', MachineLoss, 'machine'>
   | BeforeAndAfter<'maintenance', Maintenance, 'machine'>
   | BeforeAndAfter<'project', Project, 'project'>
   | BeforeAndAfter<'revision', ProjectRevision>

@@ -20,7 +20,7 @@ export interface JournalQuery {
  * The resource usage of a unit's processes. A value is null if the kernel does not account for the
  * resource, or the processes have ended.
  */
-export interface UnitUse {
+export interface UnitUsage {
   readonly unit: string;
   readonly memoryBytes: number | null;
   /** CPU time since the unit was started. */
@@ -32,11 +32,11 @@ export interface UnitUse {
  * Reads details of this machine's units that are not stored in etcd, when a user asks for them. A
  * call for a confined `project` is refused if the host has units with its prefix.
  */
-export interface Inspector {
+export interface UnitInspector {
   /** Returns the output of `systemctl status`, also for units that failed or are not loaded. */
   status(unit: string, project?: string): Promise<string>;
   /** Returns what these units use now. Units that are not running are left out. */
-  use(units: readonly string[]): Promise<readonly UnitUse[]>;
+  use(units: readonly string[]): Promise<readonly UnitUsage[]>;
   /**
    * Streams the output of `journalctl -u`, oldest entry first, until the journal ends or `signal`
    * aborts. With `follow`, an empty first chunk confirms that journalctl accepted the query,

@@ -2,22 +2,22 @@ import type { Address } from '../model/address.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { ChangeWrite } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
-import type { HomeContent } from '../model/home.ts';
-import type { Runs } from '../model/job-run.ts';
-import type { Loss } from '../model/machine.ts';
+import type { StickyHomeContent } from '../model/home.ts';
+import type { JobRuns } from '../model/job-run.ts';
+import type { MachineLoss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
-import type { Notified } from '../model/notify.ts';
+import type { AlertState } from '../model/notify.ts';
 import type { Project } from '../model/project.ts';
 import type { RouteHost } from '../model/route.ts';
 import type { TimerWrite } from '../model/timer.ts';
 import type { Digest } from '../model/tree.ts';
 import type { Revision } from '../model/unit.ts';
-import type { Release, ReleaseWrite } from '../recovery/kept.ts';
+import type { KeptCopyRelease, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
 import type { CertificateStore } from './certificate-store.ts';
 import type { CredentialRegistry } from './discovery.ts';
-import type { HomeWrite, UnitWrite } from './unit-registry.ts';
+import type { StickyHomeWrite, UnitWrite } from './unit-registry.ts';
 
 /**
  * A new placement of one unit. It is written atomically, and only if the records that the decision
@@ -53,9 +53,9 @@ export interface PlacementChange {
   /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
   readonly homeRevision?: Revision;
   /** The new home, or null to remove it. The write compares `homeRevision`, which defaults to 0. */
-  readonly home?: HomeContent | null;
+  readonly home?: StickyHomeContent | null;
   /** The new `runs/<unit>`. Its `modRevision` is the expected one, or 0 for a new record. */
-  readonly runs?: Runs;
+  readonly runs?: JobRuns;
   /** The complete new record, or null to remove it because the unit is on no machine. */
   readonly placement: Omit<Placement, 'modRevision'> | null;
 }
@@ -69,7 +69,7 @@ export interface AddressChange {
 }
 
 /** A step of a reboot. It is written only if the records that it was based on are unchanged. */
-export interface TaskChange {
+export interface RebootTaskChange {
   /** The new record, with the expected mod revision. Without cordon and task, it is deleted. */
   readonly record: Maintenance;
   /** Mod revision of `machine/<id>`, which changes when the machine says that it goes down. */
@@ -82,7 +82,7 @@ export interface TaskChange {
 /** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */
 export type RolloutStep = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
-  | { readonly type: 'homes'; readonly writes: readonly HomeWrite[] }
+  | { readonly type: 'homes'; readonly writes: readonly StickyHomeWrite[] }
   /** Stores the rollout's progress in the project record. */
   | { readonly type: 'progress' }
   /** Removes the project with these revisions. */
@@ -135,7 +135,7 @@ export interface Leadership {
    * Writes the record if its mod revision is unchanged, and that of `notify` equals `settings`.
    * @returns the revision of the write, or null if either record or the leader has changed
    */
-  writeNotified(record: Notified, settings: Revision): Promise<Revision | null>;
+  writeNotified(record: AlertState, settings: Revision): Promise<Revision | null>;
   /**
    * @param record - null removes the record, together with the host's issued certificate
    * @param expect - as in `writeBrake`
@@ -151,24 +151,30 @@ export interface Leadership {
   writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the records without a conflict have still been written. */
   writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult>;
-  writeTask(change: TaskChange): Promise<CommitResult>;
+  writeTask(change: RebootTaskChange): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
   writeRollout(step: RolloutStep): Promise<CommitResult>;
   /**
    * Removes these records unless they have changed. For a forgotten machine that is still absent,
    * its `MachineSettings` are removed as well.
    */
-  endLosses(losses: readonly Loss[]): Promise<void>;
+  endLosses(losses: readonly MachineLoss[]): Promise<void>;
   /**
    * Stores the losses, and then ends the hold in `restore`. The result is `conflict`, and the hold
    * goes on, if one of the machines is back or already lost, or if `restore` has changed.
    */
-  endHold(restore: Restore, losses: readonly Omit<Loss, 'modRevision'>[]): Promise<CommitResult>;
+  endHold(
+    restore: Restore,
+    losses: readonly Omit<MachineLoss, 'modRevision'>[],
+  ): Promise<CommitResult>;
   /**
    * Writes the releases in `add`, and deletes those in `remove` unless they have changed.
    * @returns the revision of the last write, 0 without any, or null if leadership was lost
    */
-  writeReleases(add: readonly ReleaseWrite[], remove: readonly Release[]): Promise<Revision | null>;
+  writeReleases(
+    add: readonly KeptReleaseWrite[],
+    remove: readonly KeptCopyRelease[],
+  ): Promise<Revision | null>;
   /**
    * Removes unit files from etcd unless they have changed.
    * @param files - hash → mod revision of `file/<hash>`
@@ -186,7 +192,7 @@ export interface Leadership {
 }
 
 /** Takes part in the election of the leader. */
-export interface Campaign {
+export interface LeaderCampaign {
   /**
    * Waits until this machine is elected, also during outages. Returns null if `signal` aborts
    * first.

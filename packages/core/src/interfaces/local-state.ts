@@ -20,7 +20,7 @@ export interface StoreIdentityRecord {
   /** The highest revision that this machine has seen. It can be some seconds old. */
   readonly revision: Revision;
   /** Absent if etcd does not report its raft log, or an older musterd wrote this record. */
-  readonly log?: StoreLogRecord;
+  readonly log?: RaftLogIdentity;
   /**
    * The revision at which this machine accepted a restored or replaced etcd, if it ever had to.
    * Units from before then are kept if etcd would stop or restart them. No `MUSTER_EPOCH` is lower.
@@ -38,7 +38,7 @@ export interface StoreIdentityRecord {
 }
 
 /** Identifies etcd's raft log. An etcd that was restored from a backup starts a new log. */
-export interface StoreLogRecord {
+export interface RaftLogIdentity {
   /** The id that etcd gave its own cluster. */
   readonly etcdCluster: string;
   /** Number of log entries minus the revision. It shrinks only if a backup is restored. */
@@ -163,11 +163,11 @@ export interface UnitCheckpoint {
    */
   readonly acceptedAt?: Revision;
   /** Only the checkpoint store uses this field. Plans neither read nor copy it. */
-  readonly note?: RunNote;
+  readonly note?: InvocationNote;
 }
 
 /** The agent's observations of the runs of a service. Times are boot-clock ms. */
-export interface RunNote {
+export interface InvocationNote {
   /** The run that was active at the last observation, unless muster has stopped it since. */
   readonly active?:
     | {
@@ -184,10 +184,10 @@ export interface RunNote {
   readonly crash?: Crash | undefined;
   /** The health check results of a run. `key` identifies the definition of the check. */
   readonly check?:
-    (CheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
+    (HealthCheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
 }
 
-export interface CheckTally {
+export interface HealthCheckTally {
   readonly state: CheckState;
   /** When the current status began, in boot-clock ms. */
   readonly since: number;

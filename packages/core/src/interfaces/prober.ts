@@ -1,4 +1,4 @@
-import type { CheckFault, Probe } from '../model/check-state.ts';
+import type { ProbeFailure, Probe } from '../model/check-state.ts';
 import type { Route } from '../model/route.ts';
 
 /** A request to probe the health of a unit's copy on this machine once. */
@@ -18,7 +18,7 @@ export interface ProbeRequest {
  */
 export type ProbeResult =
   | { readonly type: 'passed' }
-  | { readonly type: 'failed'; readonly fault: CheckFault; readonly excerpt?: string }
+  | { readonly type: 'failed'; readonly fault: ProbeFailure; readonly excerpt?: string }
   | { readonly type: 'void'; readonly reason: string };
 
 /** Executes health probes. The agent schedules them, and evaluates the results. */

@@ -4,7 +4,7 @@ import type { HostClaim } from '../model/route.ts';
 import type { Revision } from '../model/unit.ts';
 
 /** A write that points a project to a new revision. */
-export interface RevisionSwitch {
+export interface ProjectRevisionSwitch {
   /** The new project record, with the expected mod revision, or 0 for a new project. */
   readonly project: Project;
   /** The new revision, or null if only `Project.synced` changes. */
@@ -40,7 +40,7 @@ export interface ProjectRegistry {
    * changed, or the claim has a conflict.
    * @throws {InvalidInputError} when the list of units does not fit into a transaction
    */
-  switchTo(change: RevisionSwitch, claim?: HostClaim): Promise<Revision | null>;
+  switchTo(change: ProjectRevisionSwitch, claim?: HostClaim): Promise<Revision | null>;
   /** Returns all projects' limits, from the cached cluster view if there is one, else from etcd. */
   limits(): Promise<LimitsByProject>;
   /** Returns the revision of the transaction. Null if an expected record has changed. */

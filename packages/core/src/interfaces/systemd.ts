@@ -1,10 +1,10 @@
 import type { ProcessExit } from '../model/exit-status.ts';
-import type { RunMark } from '../model/job-run.ts';
+import type { JobRunMark } from '../model/job-run.ts';
 import type { LeaseDeadlines } from '../model/lease-term.ts';
 import type { TimerState } from '../model/timer.ts';
 import type { Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
-import type { UnitPorts } from './unit-ports.ts';
+import type { AssignedPorts } from './unit-ports.ts';
 
 /** A unit that systemd has in memory, as ListUnits returns it. */
 export interface LoadedUnit {
@@ -17,7 +17,7 @@ export interface LoadedUnit {
 }
 
 /** The result of a unit's current or last invocation. */
-export interface UnitRun {
+export interface UnitInvocation {
   /**
    * systemd's `Result`. Null for unit types that have none, like targets. If a service has reached
    * its start limit this is `start-limit-hit`, even where systemd keeps the result of the last run.
@@ -30,7 +30,7 @@ export interface UnitRun {
 }
 
 /** The latest timestamps of a service, in boot-clock ms. Each is null if it has not happened. */
-export interface RunTimes {
+export interface InvocationTimes {
   /** How often systemd has restarted the service by itself (`NRestarts`). */
   readonly restarts: number;
   /** When the present or the last run started its main process. */
@@ -40,7 +40,7 @@ export interface RunTimes {
   readonly activeUntil: number | null;
 }
 
-export interface UnitDetails extends UnitRun {
+export interface UnitDetails extends UnitInvocation {
   /** Path of the unit file. '' if there is none. */
   readonly fragmentPath: string;
   readonly needDaemonReload: boolean;
@@ -62,7 +62,7 @@ export interface JobEnd {
 export const conditionNotMet = 'condition';
 
 /** The result of writing a unit file. It is `refused` if the host has its own unit of that name. */
-export type FileWrite =
+export type UnitFileWrite =
   { readonly type: 'written' } | { readonly type: 'refused'; readonly reason: string };
 
 /**
@@ -73,8 +73,8 @@ export type FileWrite =
  * answer, and {SystemdRefusedError} if it refuses the call.
  */
 export interface Systemd {
-  readonly ports: UnitPorts;
-  readonly timers: Timers;
+  readonly ports: AssignedPorts;
+  readonly timers: SystemdTimers;
   /**
    * Returns all loaded units, including the host's. The same cached array is returned while nothing
    * seems to have changed. A change that leaves no sign is noticed after a few seconds.
@@ -87,7 +87,7 @@ export interface Systemd {
    * active units. A unit that is no longer loaded is missing from the result, or its `invocationId`
    * is null.
    */
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>>;
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>>;
   /**
    * Returns how often systemd has restarted each service by itself (`NRestarts`). The count begins
    * at 0 when the service is started. A service that is not loaded is missing from the result, or
@@ -95,13 +95,13 @@ export interface Systemd {
    */
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** Returns the timestamps of services. Call it only for services that were just listed. */
-  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>>;
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>>;
   /**
    * Reads from the journal how an earlier invocation ended, which spawns a process.
    * @param invocationId - null for the last invocation that has ended
    * @returns null if the journal has no record of it
    */
-  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null>;
+  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null>;
   /** Reads the details of loaded units. A unit that is no longer loaded is omitted. */
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>>;
   /**
@@ -138,7 +138,7 @@ export interface Systemd {
   writeFile(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<FileWrite>;
+  ): Promise<UnitFileWrite>;
   /** Removes an own unit file with its links. Does nothing if there is none. */
   removeFile(name: string): Promise<void>;
   /**
@@ -179,12 +179,12 @@ export interface Systemd {
    * starts such a job, systemd runs it only if it is `permitted`, and moves the mark on by itself.
    * It skips a job that is done, and refuses any other, so that units that require the job fail.
    */
-  runMark(name: string): Promise<RunMark | null>;
+  runMark(name: string): Promise<JobRunMark | null>;
   /**
    * Replaces the mark of a job. Null removes it, as `removeFile` does. A run that has begun is
    * neither permitted again nor withdrawn: its mark stays.
    */
-  setRunMark(name: string, mark: RunMark | null): Promise<void>;
+  setRunMark(name: string, mark: JobRunMark | null): Promise<void>;
   /**
    * If few jobs were requested together, the start of a service may last until it is known whether
    * its program could be executed. `listUnits` shows the job for that long.
@@ -201,7 +201,7 @@ export interface TimerReading extends TimerState {
 }
 
 /** The timers of this machine's systemd. Times are as in `TimerState`. */
-export interface Timers {
+export interface SystemdTimers {
   /** Returns null if systemd cannot describe the timer. */
   read(name: string): Promise<TimerReading | null>;
   /** Whether the job was started over D-Bus since `read`. Listing units would miss a short run. */

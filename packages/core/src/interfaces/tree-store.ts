@@ -1,15 +1,15 @@
 import type { Manifest } from '../files/manifest.ts';
-import type { Selection } from '../files/selection.ts';
+import type { FileSelection } from '../files/selection.ts';
 import type { Digest } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 /** The contents of the selected files, concatenated in manifest order as one gzip stream. */
 export interface FileStream {
-  readonly selection: Selection;
+  readonly selection: FileSelection;
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-export interface AddOptions {
+export interface AddTreeOptions {
   readonly signal: AbortSignal;
   /** Reports how many bytes of the tree are on disk, including files that were there before. */
   readonly progress?: (bytes: number) => void;
@@ -24,7 +24,7 @@ export interface TreeStore {
   /** Returns the manifest of a tree, or null if the store does not have the tree. */
   manifest(digest: Digest): Promise<Manifest | null>;
   /** Returns the files that the store lacks, listing identical files once. It writes nothing. */
-  missing(manifest: Manifest): Promise<Selection>;
+  missing(manifest: Manifest): Promise<FileSelection>;
   /**
    * Adds a tree, and resolves when it is complete and synced to disk. Complete files survive a
    * failure, so that a retry transfers less. An existing tree is left unchanged.
@@ -34,8 +34,8 @@ export interface TreeStore {
    */
   add(
     manifest: Manifest,
-    open: (missing: Selection) => Promise<FileStream>,
-    options: AddOptions,
+    open: (missing: FileSelection) => Promise<FileStream>,
+    options: AddTreeOptions,
   ): Promise<void>;
   /**
    * Returns the chunks of a `FileStream`, and hashes what it reads. After a mismatch, all trees
@@ -43,7 +43,7 @@ export interface TreeStore {
    * @throws {NotFoundError}
    * @throws {FilesMismatchError}
    */
-  send(digest: Digest, selection: Selection): AsyncIterable<Uint8Array>;
+  send(digest: Digest, selection: FileSelection): AsyncIterable<Uint8Array>;
   /**
    * Reads every file of a tree, as `send` does. A damaged tree is left out of `list`, but stays at
    * its path for the units that use it. `add` repairs it in place, and so does
@@ -70,7 +70,7 @@ export interface TreeStore {
 }
 
 /** The local file system and settings that the agent needs to mount `Files=` into units. */
-export interface UnitHost {
+export interface TreeMountHost {
   readonly isUserManager: boolean;
   /** The values of the specifiers that do not depend on the unit, such as `%S`. */
   readonly specifiers: Readonly<Record<string, string>>;
@@ -95,7 +95,7 @@ export interface UnitHost {
 }
 
 /** Fetches the trees that the units of this machine need. */
-export interface TreeSupply {
+export interface TreeProvider {
   /** This machine's CPU architecture, in systemd's spelling. */
   readonly architecture: string;
   /** Returns where the tree's file or folder is, or will be. */

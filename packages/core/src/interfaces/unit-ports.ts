@@ -1,5 +1,5 @@
 /** The ports given to this machine's `Ports=auto` services. They last until the next boot. */
-export interface UnitPorts {
+export interface AssignedPorts {
   /** Returns the port of each unit, including those that an earlier musterd has set. */
   given(): Promise<ReadonlyMap<string, number>>;
   /** Sets $PORT for a service's next start, or removes it if null. It cannot start without one. */
@@ -9,7 +9,7 @@ export interface UnitPorts {
 }
 
 /** Keeps on disk which port each unit had last, because proxies may still use it after a boot. */
-export interface PortStore {
+export interface AutoPortStore {
   /** Returns each unit's port, in the order of saving. A corrupt file counts as empty. */
   load(): Promise<ReadonlyMap<string, number>>;
   /** Replaces all entries atomically. */

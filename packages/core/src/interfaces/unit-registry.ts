@@ -5,9 +5,9 @@ import type { ProjectRegistry } from './projects.ts';
 import type { TreeRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
-import type { Change, ChangeWrite } from '../model/change.ts';
-import type { HomeContent } from '../model/home.ts';
-import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
+import type { RollingChange, ChangeWrite } from '../model/change.ts';
+import type { StickyHomeContent } from '../model/home.ts';
+import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
 import type { HostClaim } from '../model/route.ts';
@@ -15,7 +15,7 @@ import type { Policy } from '../model/cluster.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Restore } from '../recovery/restore.ts';
-import type { KeptCopy, ReleaseWrite } from '../recovery/kept.ts';
+import type { KeptCopy, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { ClusterView } from './cluster-view.ts';
 
 /** One unit with everything that is stored about it, read at one revision. */
@@ -27,7 +27,7 @@ export interface UnitDetail {
   /** The unit's failures, as in `Placement`, or null if there are none. */
   readonly failures: PlacementFailures | null;
   /** The rolling change of the unit or of its template, or null if there is none. */
-  readonly change: Change | null;
+  readonly change: RollingChange | null;
   readonly assignments: readonly Assignment[];
   readonly states: readonly UnitState[];
 }
@@ -64,16 +64,16 @@ export type UnitWriteResult =
   { readonly type: 'written'; readonly revision: Revision } | { readonly type: 'conflict' };
 
 /** Declares a machine lost, if its loss record still has the mod revision `expect`. */
-export interface LossWrite {
-  readonly loss: Omit<Loss, 'modRevision'>;
+export interface MachineLossWrite {
+  readonly loss: Omit<MachineLoss, 'modRevision'>;
   readonly expect: Revision;
 }
 
 /** Sets or removes the home of a sticky unit, if the record still has the mod revision `expect`. */
-export interface HomeWrite {
+export interface StickyHomeWrite {
   readonly unit: string;
   /** Null removes the record. */
-  readonly home: HomeContent | null;
+  readonly home: StickyHomeContent | null;
   readonly expect: Revision;
   /** The mod revision that `placement/<unit>` must still have, or 0 if it must not exist. */
   readonly placementRevision?: Revision;
@@ -88,8 +88,8 @@ export interface UnitRegistry {
   units(
     names: readonly string[],
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
-  /** Reads the records of the rolling changes that concern these units, by `Change.name`. */
-  changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>>;
+  /** Reads the records of the rolling changes that concern these units, by `RollingChange.name`. */
+  changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>>;
   /** Whether the cached cluster view, which may be stale, lacks the unit. False without a view. */
   seemsAbsent(name: string): boolean;
   /** Reads one unit by single keys, which is cheap in any cluster. Null if it does not exist. */
@@ -111,7 +111,7 @@ export interface UnitRegistry {
     expect: Revision,
   ): Promise<UnitWriteResult>;
   /** Writes each record independently. `conflict` also means that the machine is present. */
-  writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]>;
+  writeLosses(losses: readonly MachineLossWrite[]): Promise<readonly UnitWriteResult[]>;
   /** Writes an update group, or removes it if `group` is null. */
   writeUpdateGroup(
     name: string,
@@ -119,7 +119,7 @@ export interface UnitRegistry {
     expect: Revision,
   ): Promise<UnitWriteResult>;
   /** Writes up to 60 homes in each transaction, and ends at the first one that has a conflict. */
-  writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult>;
+  writeHomes(homes: readonly StickyHomeWrite[]): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
   /** Writes the rebalance record, or removes it if `rebalance` is null. */
   writeRebalance(
@@ -134,7 +134,7 @@ export interface UnitRegistry {
    * Releases kept copies, so that the restored records apply to them. During a hold, this takes
    * effect when the hold ends. The call is idempotent.
    */
-  releaseKept(releases: readonly ReleaseWrite[]): Promise<void>;
+  releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void>;
   /**
    * Returns the kept copies of these units. That needs a cluster view, so the result is empty
    * unless a restore is recorded, this machine keeps units, or a view is cached anyway.

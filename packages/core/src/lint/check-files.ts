@@ -1,13 +1,13 @@
 import {
-  layoutOf,
-  lineAt,
-  mountAround,
+  mountLayoutOf,
+  optionLineAt,
+  enclosingMount,
   serviceBooleanOption,
   serviceOptionWords,
 } from '../files/mounts.ts';
-import type { Layout, UnitMount } from '../files/mounts.ts';
+import type { MountLayout, UnitMount } from '../files/mounts.ts';
 import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
-import { readSources } from '../files/sources.ts';
+import { readFileSources } from '../files/sources.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -32,22 +32,22 @@ const commandOptions = [
  * Checks `Files=` and relative host paths. It does not look at `[X-Files]`, which a text may lack.
  * Each sentence begins with its line.
  */
-export function checkFiles(file: UnitFile, name: string): UnitFileFindings {
-  const { sources, problems } = readSources(file);
+export function checkFilesOption(file: UnitFile, name: string): UnitFileFindings {
+  const { sources, problems } = readFileSources(file);
   if (sources.length === 0) return { problems: few(problems), warnings: [] };
   const type = quadletTypeIn(file);
   const takesFiles = name.endsWith('.service') && (type === null || type === 'container');
   const misplaced = sources
     .filter(({ destination }) => !takesFiles && destination !== null)
-    .map(({ index }) => `${lineAt(file, index)} works only in services and containers`);
-  const layout = layoutOf(file, pathExpander(null));
+    .map(({ index }) => `${optionLineAt(file, index)} works only in services and containers`);
+  const layout = mountLayoutOf(file, pathExpander(null));
   const ofType = type === null ? rootProblems(file, layout) : volumeProblems(file, layout);
   return {
     problems: few([
       ...problems,
       ...misplaced,
       ...ofType,
-      ...layoutProblems(file, layout, ownDirectories),
+      ...mountLayoutProblems(file, layout, ownDirectories),
     ]),
     // Only the template gets these warnings, so that they are not repeated for each instance.
     warnings: type === null && templateOf(name) === null ? few(serviceWarnings(file, layout)) : [],
@@ -58,9 +58,9 @@ export function checkFiles(file: UnitFile, name: string): UnitFileFindings {
  * Finds mounts that would hide a needed path or write into the tree store. The agent repeats this
  * check with its real specifier values and musterd directories.
  */
-export function layoutProblems(
+export function mountLayoutProblems(
   file: UnitFile,
-  layout: Layout,
+  layout: MountLayout,
   directories: readonly string[],
 ): string[] {
   return [
@@ -88,15 +88,15 @@ function hidingProblem(mount: UnitMount, directories: readonly string[]): string
   return own === undefined ? null : `${line} lies in muster's ${own}: choose another destination`;
 }
 
-function collision(mount: UnitMount, { mounts }: Layout): string | null {
+function collision(mount: UnitMount, { mounts }: MountLayout): string | null {
   const other = mounts.find((each) => each.target === mount.target && each.line !== null);
   if (mount.line === null || other === undefined || other === mount) return null;
   if (typeof mount.what !== 'object' && typeof other.what !== 'object') return null;
   return `${mount.line} and ${other.line} are both mounted at ${mount.target}: remove or move one of them`;
 }
 
-function mountPointProblem(mount: UnitMount, layout: Layout): string | null {
-  const around = mountAround(layout, mount);
+function mountPointProblem(mount: UnitMount, layout: MountLayout): string | null {
+  const around = enclosingMount(layout, mount);
   if (typeof around?.what !== 'object') return null;
   if (mount.what === 'link')
     return `${mount.line} would make a link in the read-only ${around.what.place}: put the link into its source`;
@@ -105,14 +105,14 @@ function mountPointProblem(mount: UnitMount, layout: Layout): string | null {
   return `${mount.line} needs a mount point in the read-only ${around.what.place}, which cannot depend on a specifier: write the path without one, or mount a temporary file system above it`;
 }
 
-function writeProblems(file: UnitFile, layout: Layout): string[] {
+function writeProblems(file: UnitFile, layout: MountLayout): string[] {
   const opened = ['ReadWritePaths', 'ReadWriteDirectories']
     .flatMap((option) => serviceOptionWords(file, option))
     .flatMap(({ line, word }) => {
       const target = layout.expand(word.replace(/^[-+]+/, ''));
       const { what } =
         layout.mounts.find((each) => each.target === target) ??
-        mountAround(layout, { line, target, what: 'folder' }) ??
+        enclosingMount(layout, { line, target, what: 'folder' }) ??
         {};
       // Without `+`, systemd does not look for the path in the unit's root.
       if (typeof what !== 'object' || (what === layout.root && !/^-?\+/.test(word))) return [];
@@ -128,27 +128,27 @@ function writeProblems(file: UnitFile, layout: Layout): string[] {
   return [...opened, ...bound];
 }
 
-function rootProblems(file: UnitFile, { root }: Layout): string[] {
+function rootProblems(file: UnitFile, { root }: MountLayout): string[] {
   if (root === null || serviceBooleanOption(file, 'MountAPIVFS') !== false) return [];
-  const line = lineAt(file, root.index);
+  const line = optionLineAt(file, root.index);
   return [`${line} is read-only, so it needs a /run of its own: remove MountAPIVFS=no`];
 }
 
-function volumeProblems(file: UnitFile, { paths }: Layout): string[] {
+function volumeProblems(file: UnitFile, { paths }: MountLayout): string[] {
   return paths.flatMap(({ index, option }) => {
     if (option !== 'Volume' && option !== 'Mount') return [];
     const value = unquote(file.options[index]?.value ?? '');
     const words = (option === 'Mount' ? value : (value.split(':')[2] ?? '')).split(',');
     const has = (names: string): boolean =>
       words.some((word) => new RegExp(`^(?:${names})(?:=true)?$`).test(word));
-    const line = lineAt(file, index);
+    const line = optionLineAt(file, index);
     if (has('U|chown')) return `${line} would change the owner of files that units share: remove U`;
     if (has('ro|readonly') && !has('rw')) return [];
     return `${line} has to be read-only, because its files travel with the unit: add ro, or keep data in a named volume or at a full path`;
   });
 }
 
-function serviceWarnings(file: UnitFile, { mounts, root }: Layout): string[] {
+function serviceWarnings(file: UnitFile, { mounts, root }: MountLayout): string[] {
   const destinations = mounts.filter(({ destination }) => destination !== undefined);
   const mounting = optionValues(file, 'Service', 'ExecStartPre').filter(
     (command) =>

@@ -1,5 +1,5 @@
 import { hostPaths } from '../files/host-paths.ts';
-import { layoutOf } from '../files/mounts.ts';
+import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
 import type { Requirements } from '../options/requirements.ts';
 import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
@@ -11,7 +11,7 @@ import {
   lastOptionUnquoted,
   mountSources,
   referencedQuadlets,
-  splitFiles,
+  splitEmbedded,
   unquote,
 } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
@@ -93,7 +93,7 @@ function cgroupProblems(file: UnitFile): string[] {
 }
 
 function fileProblems(file: UnitFile, fileName: string): string[] {
-  const { embedded } = splitFiles(file);
+  const { embedded } = splitEmbedded(file);
   const missing = [...followQuadletRefs(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
@@ -125,9 +125,10 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
 
 function imageWarnings(file: UnitFile, section: string): string[] {
   const given = lastOptionUnquoted(file, section, 'Image');
-  const named = splitFiles(file).embedded.get(given);
+  const named = splitEmbedded(file).embedded.get(given);
   const image = named === undefined ? given : lastOptionUnquoted(named, 'Image', 'Image');
-  if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
+  if (mountLayoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image'))
+    return [];
   if (image === '' || referencedQuadlets(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [

@@ -14,7 +14,7 @@ import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../u
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
-import { checkFiles } from './check-files.ts';
+import { checkFilesOption } from './check-files.ts';
 import { checkQuadlet } from './check-quadlet.ts';
 
 interface UnitFileCheck extends UnitFileFindings {
@@ -26,7 +26,7 @@ interface UnitFileCheck extends UnitFileFindings {
 export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
   const { problems, warnings, requirements } = parseRequirements(file, name);
   const quadlet = checkQuadlet(file, name, requirements);
-  const files = checkFiles(file, name);
+  const files = checkFilesOption(file, name);
   const install = readInstallSection(file, name, null);
   const systemdRefusals = requirements.needsQuadlet ? [] : missingSettings(file, name);
   return {

@@ -24,7 +24,7 @@ export interface Authorities {
 }
 
 /** A join token. A caller who presents its secret gets a certificate with the token's role. */
-export interface Token {
+export interface JoinToken {
   /** SHA-256 of the secret, in hex. The secret itself is not stored. */
   readonly hash: string;
   readonly role: AccessRole;
@@ -38,7 +38,7 @@ export interface Token {
 }
 
 /** A person, program or machine that was issued certificates. One record covers all of them. */
-export interface Holder {
+export interface Identity {
   /** The `CN` of the certificates: a name or a machine-id. */
   readonly name: string;
   readonly role: AccessRole;
@@ -66,17 +66,17 @@ export interface Holder {
 }
 
 /** A certificate that is newer than its record counts as valid, as the record may be stale. */
-export function isRevoked(holder: Holder | null, generation: number): boolean {
+export function isRevoked(holder: Identity | null, generation: number): boolean {
   if (holder === null || generation > holder.generation) return false;
   return generation < holder.generation || holder.revoked !== undefined;
 }
 
 /** Builds a hex serial number: a byte that fixes its length, the generation, 24 random digits. */
-export function serialOf(generation: number, random: string): string {
+export function makeCertificateSerial(generation: number, random: string): string {
   return `10${generation.toString(16).padStart(8, '0')}${random}`;
 }
 
 /** Extracts the generation from a certificate's serial number, or 0 if muster did not issue it. */
-export function generationOf(serial: string): number {
+export function generationFromSerial(serial: string): number {
   return Number.parseInt(/^10([\da-f]{8})[\da-f]{24}$/i.exec(serial)?.[1] ?? '0', 16);
 }

@@ -1,4 +1,4 @@
-import type { Run } from './job-run.ts';
+import type { JobRun } from './job-run.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
 /**
@@ -9,9 +9,9 @@ import type { DesiredState, Revision } from './unit.ts';
  * - `released`: another machine takes the unit over. A copy that runs here may run on, but the
  *   agent never starts it again.
  */
-export const roles = ['holder', 'successor', 'released'] as const;
+export const assignmentRoles = ['holder', 'successor', 'released'] as const;
 
-export type Role = (typeof roles)[number];
+export type AssignmentRole = (typeof assignmentRoles)[number];
 
 /**
  * The leader's order to one machine about one unit, stored under `assignment/<machine>/<unit>`.
@@ -40,7 +40,7 @@ export interface Assignment {
   readonly restartOf?: string;
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
-  readonly role: Role;
+  readonly role: AssignmentRole;
   /** Absent means `keep`. */
   readonly onPartition?: Exclude<OnPartition, 'keep'>;
   /**
@@ -65,7 +65,7 @@ export interface Assignment {
    * Only for a job with `Once=yes`: the run for its current content, copied from `runs/<unit>`.
    * Null if no run exists yet, in which case the job must not start.
    */
-  readonly run?: Run | null;
+  readonly run?: JobRun | null;
   /** A timer's `TimerHistory.stamp` at the time of this write. Later triggers do not update it. */
   readonly stamp?: number;
   /** The unit names trees, so the record is encoded in a way that an older musterd skips. */
@@ -89,7 +89,7 @@ export interface Assignment {
 export interface Placement {
   readonly unit: string;
   /** Sorted by machine. An empty list is stored only together with `failures`, `hash` or `left`. */
-  readonly machines: readonly { readonly machine: string; readonly role: Role }[];
+  readonly machines: readonly { readonly machine: string; readonly role: AssignmentRole }[];
   /** Absent if the leader never moved the unit because it had failed (`Reschedule=on-failure`). */
   readonly failures?: PlacementFailures;
   /**
@@ -126,7 +126,7 @@ export const onPartitionPolicies = ['keep', 'stop'] as const;
 export type OnPartition = (typeof onPartitionPolicies)[number];
 
 /** Whether to withhold the unit file, lest another unit start a copy that must not run twice. */
-export function getsNoFile({ role, onPartition }: Assignment): boolean {
+export function mustWithholdUnitFile({ role, onPartition }: Assignment): boolean {
   return role === 'successor' && onPartition === 'stop';
 }
 

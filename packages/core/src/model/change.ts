@@ -8,7 +8,7 @@ import type { Revision, Unit } from './unit.ts';
  * record alive while other instances complete a change, their good files are updated. The API only
  * removes failures, for `rollout retry`.
  */
-export interface Change {
+export interface RollingChange {
   /** The name of the template, or of the unit if it is not an instance. */
   readonly name: string;
   /** The hash of each unit's last good file. Missing if no instance was up with its old file. */
@@ -72,7 +72,7 @@ export interface ChangeWrite {
   readonly expect: Revision;
 }
 
-export type ChangeContent = Omit<Change, 'name' | 'createRevision' | 'modRevision'>;
+export type ChangeContent = Omit<RollingChange, 'name' | 'createRevision' | 'modRevision'>;
 
 /** Whether the copy still waits for its turn in a rolling change, and so is not updated yet. */
 export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolean {

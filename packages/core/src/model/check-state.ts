@@ -1,5 +1,5 @@
-import type { Fields } from '../text/json-fields.ts';
-import { printable } from '../text/printable.ts';
+import type { JsonFields } from '../text/json-fields.ts';
+import { escapeControls } from '../text/printable.ts';
 import { readExit } from './exit-status.ts';
 import type { ProcessExit } from './exit-status.ts';
 
@@ -24,10 +24,10 @@ export interface CheckState {
    */
   readonly isAdvisory?: true;
   /** The last probe that failed. Absent while the check passes, and before the first result. */
-  readonly fault?: CheckFault;
+  readonly fault?: ProbeFailure;
 }
 
-export interface CheckFault {
+export interface ProbeFailure {
   /**
    * The kind of failure: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
    * `container`, or `no-verdict` if podman has no result yet or the probe could not be made. Later
@@ -54,20 +54,20 @@ export interface Crash {
 }
 
 /** Parses a check state. Its texts come from the unit, so they are escaped for terminals. */
-export function readCheckState(f: Fields): CheckState {
+export function readCheckState(f: JsonFields): CheckState {
   return {
     status: f.oneOf('status', checkStatuses),
     hasPassed: f.flag('hasPassed'),
     ...f.marks('isOutdated', 'isAdvisory'),
     ...f.optionalPart('fault', (fault) => ({
       code: fault.text('code'),
-      question: printable(fault.text('question')),
-      answer: printable(fault.text('answer')),
+      question: escapeControls(fault.text('question')),
+      answer: escapeControls(fault.text('answer')),
     })),
   };
 }
 
-export function readCrash(f: Fields): Crash {
+export function readCrash(f: JsonFields): Crash {
   return {
     invocationId: f.textOrNull('invocationId'),
     result: f.text('result'),

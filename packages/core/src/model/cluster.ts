@@ -15,20 +15,20 @@ export interface Brake {
   readonly modRevision: Revision;
 }
 
-export const packings = ['spread', 'pack'] as const;
+export const packingStrategies = ['spread', 'pack'] as const;
 
 /**
  * How the scheduler chooses between machines that suit a unit equally well. `spread`: the least
  * loaded machine gets it. `pack`: the fullest one that has enough free capacity gets it.
  */
-export type Packing = (typeof packings)[number];
+export type PackingStrategy = (typeof packingStrategies)[number];
 
 /**
  * Settings of an operator for the whole cluster, stored under `policy`. They are in etcd and not in
  * a configuration file, so that every leader decides in the same way. Only the API writes them.
  */
 export interface Policy {
-  readonly placement: Packing;
+  readonly placement: PackingStrategy;
   /** With `auto`, the leader starts a rebalance when a machine joins. Otherwise only users do. */
   readonly rebalance?: 'auto';
   readonly origin: Origin;

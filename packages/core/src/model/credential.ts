@@ -33,7 +33,7 @@ export interface Credential {
  * unit for an imported credential that was set before muster supplied imports.
  * @param isImported - as in `NamedCredential`
  */
-export function restartRevisionFor(
+export function credentialRestartRevision(
   credential: Credential | undefined,
   isImported = false,
 ): Revision {
@@ -50,7 +50,7 @@ export function credentialNameProblem(name: string): string | null {
 }
 
 /** The name prefixes of the proxy's credentials, which only entry machines receive. */
-export const proxyCredentials = {
+export const proxyCredentialPrefixes = {
   /** The leader's certificate for a host, from ACME or the internal CA. */
   issued: 'route-acme.',
   /** A certificate that an operator has supplied. */
@@ -60,5 +60,5 @@ export const proxyCredentials = {
 } as const;
 
 export function isProxyCredential(name: string): boolean {
-  return Object.values(proxyCredentials).some((prefix) => name.startsWith(prefix));
+  return Object.values(proxyCredentialPrefixes).some((prefix) => name.startsWith(prefix));
 }

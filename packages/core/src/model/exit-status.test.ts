@@ -1,4 +1,4 @@
-import { exitText, failureText } from './exit-status.ts';
+import { formatProcessExit, formatUnitFailure } from './exit-status.ts';
 import type { ProcessExit } from './exit-status.ts';
 
 test.each<[ProcessExit, string]>([
@@ -12,7 +12,7 @@ test.each<[ProcessExit, string]>([
   [{ code: 'killed', status: 33 }, 'killed/33'],
   [{ code: 'dumped', status: 6 }, 'dumped/ABRT'],
 ])('%j is %s', (exit, text) => {
-  expect(exitText(exit)).toBe(text);
+  expect(formatProcessExit(exit)).toBe(text);
 });
 
 test.each<[result: string, ProcessExit | null, string]>([
@@ -25,7 +25,7 @@ test.each<[result: string, ProcessExit | null, string]>([
   ['exit-code', { code: 'exited', status: 0 }, 'exit-code'],
   ['dependency', null, 'dependency'],
 ])('the result %s with %j is shown as %s', (result, exit, text) => {
-  expect(failureText('a.service', result, exit)).toBe(text);
+  expect(formatUnitFailure('a.service', result, exit)).toBe(text);
 });
 
 test.each([
@@ -36,5 +36,5 @@ test.each([
   ['dev-sdb1.swap', 'unsupported: the machine is a container, or its kernel has no swap'],
   ['a.service', 'unsupported'],
 ])('if a machine does not support %s, the failure says why', (unit, text) => {
-  expect(failureText(unit, 'unsupported', null)).toBe(text);
+  expect(formatUnitFailure(unit, 'unsupported', null)).toBe(text);
 });

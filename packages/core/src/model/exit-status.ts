@@ -1,4 +1,4 @@
-import type { Fields } from '../text/json-fields.ts';
+import type { JsonFields } from '../text/json-fields.ts';
 
 /** How a process of a service has ended, as in systemd's ExecMainCode and ExecMainStatus. */
 export interface ProcessExit {
@@ -12,7 +12,7 @@ export interface ProcessExit {
 /** `killed`: a signal ended the process. `dumped`: the same, with a core dump. */
 export const exitCodes = ['exited', 'killed', 'dumped'] as const;
 
-export function readExit(f: Fields): ProcessExit {
+export function readExit(f: JsonFields): ProcessExit {
   return {
     code: f.oneOf('code', exitCodes),
     status: f.count('status'),
@@ -50,8 +50,8 @@ function numbered(first: number, names: string): (readonly [number, string])[] {
 }
 
 /** Formats an exit like systemctl(1): `203/EXEC`, `1/FAILURE`, `42`, `killed/SEGV`. */
-export function exitText({ code, status, option }: ProcessExit): string {
-  if (option !== undefined) return `${exitText({ code, status })} in ${option}=`;
+export function formatProcessExit({ code, status, option }: ProcessExit): string {
+  if (option !== undefined) return `${formatProcessExit({ code, status })} in ${option}=`;
   if (code !== 'exited') return `${code}/${signalName(status)}`;
   const name = statusNames.get(status);
   return name === undefined ? String(status) : `${status}/${name}`;
@@ -78,13 +78,15 @@ const missingSupport: ReadonlyMap<string, string> = new Map([
  * Describes a failure in short: `203/EXEC`, `start-limit-hit, 1/FAILURE`, `timeout`, `dependency`.
  * @param result - as in `UnitState`
  */
-export function failureText(unit: string, result: string, exit: ProcessExit | null): string {
+export function formatUnitFailure(unit: string, result: string, exit: ProcessExit | null): string {
   if (result === 'unsupported') {
     const missing = missingSupport.get(unit.slice(unit.lastIndexOf('.') + 1));
     return missing === undefined ? result : `${result}: ${missing}`;
   }
   if (exit === null || (exit.code === 'exited' && exit.status === 0)) return result;
-  return plainResults.includes(result) ? exitText(exit) : `${result}, ${exitText(exit)}`;
+  return plainResults.includes(result)
+    ? formatProcessExit(exit)
+    : `${result}, ${formatProcessExit(exit)}`;
 }
 
 /** The exit status with which systemd reports that it could not execute the program. */

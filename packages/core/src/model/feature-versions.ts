@@ -37,7 +37,7 @@ export function knowsFeature(
  * Returns the ids of the machines whose musterd is too old for a feature, and would ignore its
  * records as the leader. The leader is checked separately, as it has no presence without an agent.
  */
-export function olderMachines(
+export function machinesTooOldFor(
   {
     machines,
     leader,

@@ -4,7 +4,7 @@ import type { Origin, Revision } from './unit.ts';
  * The machine that has the data of a unit with `Sticky=yes`, stored under `home/<unit>`. The record
  * outlives the unit, so that a unit of the same name comes back to its data.
  */
-export interface Home {
+export interface StickyHome {
   readonly unit: string;
   readonly machine: string;
   /** The machine's host name, copied here because an absent machine has no record of its own. */
@@ -19,4 +19,4 @@ export interface Home {
   readonly modRevision: Revision;
 }
 
-export type HomeContent = Omit<Home, 'unit' | 'modRevision'>;
+export type StickyHomeContent = Omit<StickyHome, 'unit' | 'modRevision'>;

@@ -7,10 +7,10 @@ import type { Revision } from './unit.ts';
  * - `skipped`: a condition in the job's own file was not met, which also finishes the job.
  * - `lost`: the machine is gone. This counts as failed, unless it reports a result after all.
  */
-export const runOutcomes = ['open', 'succeeded', 'skipped', 'failed', 'lost'] as const;
+export const jobRunOutcomes = ['open', 'succeeded', 'skipped', 'failed', 'lost'] as const;
 
 /** One run of a job with `Once=yes`. The leader stores it before the machine may begin it. */
-export interface Run {
+export interface JobRun {
   /** The etcd revision of the snapshot from which the leader decided to start the run. */
   readonly id: Revision;
   /** A hash of the options that define what the job does. See `UnitFacts.jobContent`. */
@@ -19,7 +19,7 @@ export interface Run {
   readonly rerun: Revision;
   readonly machine: string;
   readonly bootId: string;
-  readonly outcome: (typeof runOutcomes)[number];
+  readonly outcome: (typeof jobRunOutcomes)[number];
   /** Only for a confined job: its `UnitFacts.ownContent`. Older versions did not store it. */
   readonly ownContent?: string;
 }
@@ -28,13 +28,13 @@ export interface Run {
  * The runs of a job with `Once=yes`, stored under `runs/<unit>`. Only the leader writes the record.
  * It outlives the unit, so that a unit of the same name and content does not run again.
  */
-export interface Runs {
+export interface JobRuns {
   readonly unit: string;
   /**
    * The runs, oldest first. For each version of the job (`content`) the latest run counts. Earlier
    * runs of that version are kept while the latest is open or lost.
    */
-  readonly runs: readonly Run[];
+  readonly runs: readonly JobRun[];
   readonly modRevision: Revision;
 }
 
@@ -42,7 +42,7 @@ export interface Runs {
  * The progress of a `Once=yes` run on its machine. The agent sets `permitted`, and systemd advances
  * the stage. `withdrawn` means that the agent revoked the permission, so the run never began.
  */
-export const runStages = [
+export const jobRunStages = [
   'permitted',
   'begun',
   'succeeded',
@@ -51,23 +51,23 @@ export const runStages = [
   'withdrawn',
 ] as const;
 
-export type RunStage = (typeof runStages)[number];
+export type JobRunStage = (typeof jobRunStages)[number];
 
-export interface RunMark {
+export interface JobRunMark {
   /** The id of the run, as stored in `runs/<unit>`. */
   readonly run: Revision;
-  readonly stage: RunStage;
+  readonly stage: JobRunStage;
 }
 
 /** Whether a run with this outcome, or in this stage, has finished the job. */
-export function isJobDone(word: Run['outcome'] | RunStage | undefined): boolean {
+export function isJobDone(word: JobRun['outcome'] | JobRunStage | undefined): boolean {
   return word === 'succeeded' || word === 'skipped';
 }
 
 /** Says why a job with `Once=yes` counts as failed, and what to do. */
-export function failedRunPhrase(
+export function describeFailedJobRun(
   unit: string,
-  { outcome, machine }: Pick<Run, 'outcome' | 'machine'>,
+  { outcome, machine }: Pick<JobRun, 'outcome' | 'machine'>,
   status: string | null = null,
 ): string {
   const what =

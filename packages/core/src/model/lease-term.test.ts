@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { isHeld, leaseDeadlines } from './lease-term.ts';
+import { hasLease, leaseDeadlines } from './lease-term.ts';
 
 /** The time that the leader waits in addition to the ttl. See docs/internals/partition-proof.md. */
 const marginMs = 2_000;
@@ -79,5 +79,9 @@ test('the old copy is killed in time even if the rates of the clocks differ by a
 test('the lease is held until the units have to stop', () => {
   const term = { sentAt: 1_000, ttlMs: 8_000 };
   expect(leaseDeadlines(term)).toEqual({ stopAt: 5_000, killAt: 7_400 });
-  expect([isHeld(term, 4_999), isHeld(term, 5_000), isHeld(null, 0)]).toEqual([true, false, false]);
+  expect([hasLease(term, 4_999), hasLease(term, 5_000), hasLease(null, 0)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
 });

@@ -30,7 +30,7 @@ export function leaseDeadlines({
 }
 
 /** Returns the earlier `stopAt` and the earlier `killAt` of the two. */
-export function earlier(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
+export function earlierDeadlines(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
   return { stopAt: Math.min(a.stopAt, b.stopAt), killAt: Math.min(a.killAt, b.killAt) };
 }
 
@@ -39,6 +39,6 @@ export function earlier(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
  * units with `OnPartition=stop` be up.
  * @param now - boot-clock ms
  */
-export function isHeld(term: LeaseTerm | null, now: number): boolean {
+export function hasLease(term: LeaseTerm | null, now: number): boolean {
   return term !== null && now < leaseDeadlines(term).stopAt;
 }

@@ -4,7 +4,7 @@
  * machine is shown by its id.
  * @param machines - the first entry with a host name counts for each id
  */
-export function machineNames(
+export function machineDisplayNames(
   machines: Iterable<{ readonly id: string; readonly hostname?: string | null }>,
 ): ReadonlyMap<string, string> {
   const names = new Map<string, string>();

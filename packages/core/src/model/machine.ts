@@ -1,5 +1,5 @@
 import type { Origin, Revision } from './unit.ts';
-import type { MachineSystem } from './update.ts';
+import type { MachineOsStatus } from './update.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -106,7 +106,7 @@ export interface Machine {
    */
   readonly isRetiring?: true;
   /** Absent if its musterd cannot reboot the machine, as with a user's systemd. */
-  readonly system?: MachineSystem;
+  readonly system?: MachineOsStatus;
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   readonly modRevision: Revision;
@@ -141,7 +141,7 @@ export interface MachineSettings {
  * The API writes the record for an operator, and a machine writes its own at the end of a shutdown.
  * The machine removes it on registering again, and the leader once nothing is assigned there.
  */
-export interface Loss {
+export interface MachineLoss {
   readonly machine: string;
   /**
    * The leader removes everything that is stored about the machine, even assignments of units that

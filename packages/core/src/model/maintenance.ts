@@ -11,7 +11,7 @@ export interface Maintenance {
   /** If present, the machine gets no new units, but keeps those that it has. */
   readonly cordon?: Cordon;
   /** The pending drain or reboot. Once the task has begun, the machine gets no new units. */
-  readonly task?: MachineTask;
+  readonly task?: MaintenanceTask;
   /**
    * Set when an operator has ended the health check after a reboot. Automatic updates do not reboot
    * the machine again as long as its boot id and the pending OS version stay the same.
@@ -95,10 +95,10 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly ailment?: string;
 }
 
-export type MachineTask = DrainTask | RebootTask;
+export type MaintenanceTask = DrainTask | RebootTask;
 
 /** Whether the machine is cordoned, or has begun a drain or reboot, and so gets no new units. */
-export function takesNoUnits(record: Maintenance | undefined): record is Maintenance {
+export function isCordonedOrDraining(record: Maintenance | undefined): record is Maintenance {
   return (
     record !== undefined &&
     (record.cordon !== undefined || (record.task?.state ?? 'waiting') !== 'waiting')
@@ -106,6 +106,6 @@ export function takesNoUnits(record: Maintenance | undefined): record is Mainten
 }
 
 /** Returns the advice that tells an operator how to end a reboot loop (`isLooping`). */
-export function loopRemedy(machine: string): string {
+export function rebootLoopRemedy(machine: string): string {
   return `mend what asks for the reboots (updates.needed or /run/reboot-required), then run \`musterctl uncordon ${machine}\``;
 }

@@ -29,7 +29,7 @@ export interface StartedMove extends PlannedMove {
 }
 
 /** The requester of a move that is not part of a rebalance. */
-export type MoveAsker =
+export type MoveRequester =
   | { readonly type: 'drain'; readonly machine: string }
   | { readonly type: 'user'; readonly by: string }
   /** A rolling change starts the new version on another machine, to avoid downtime. */
@@ -41,7 +41,7 @@ export type MoveAsker =
 
 /** A move of a drain, or one that a user asked for. */
 export interface RequestedMove extends StartedMove {
-  readonly asker: MoveAsker;
+  readonly asker: MoveRequester;
   /** The machines on which the units failed in earlier attempts of this move. */
   readonly failedOn: readonly string[];
   /** The units were down before the move, so a failure does not count against the new machine. */
@@ -72,7 +72,7 @@ export function movesUnderWay(requested: RequestedMoves | null): readonly Reques
 export const maxMoves = 50;
 
 /** `stopped`: a user ended the rebalance. `failed`: a unit failed or ended on its new machine. */
-export const rebalanceEnds = ['stopped', 'failed'] as const;
+export const rebalanceEndReasons = ['stopped', 'failed'] as const;
 
 /**
  * A rebalance under way, stored under `rebalance`. It moves running units to the machines where the
@@ -94,7 +94,7 @@ export interface Rebalance {
   readonly moves: readonly StartedMove[];
   /** If this is set, the leader begins no more moves, and only completes those under way. */
   readonly end?: {
-    readonly type: (typeof rebalanceEnds)[number];
+    readonly type: (typeof rebalanceEndReasons)[number];
     /** A human-readable explanation of why the rebalance ended. */
     readonly reason: string;
   };

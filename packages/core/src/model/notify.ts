@@ -23,13 +23,13 @@ export interface NotifyUrls {
 }
 
 /** An ongoing problem that was alerted. `key` names what is affected, whatever the symptom. */
-export interface OpenCause {
+export interface OngoingAlert {
   readonly key: string;
   readonly code: string;
   readonly title: string;
 }
 
-export interface CauseChange extends OpenCause {
+export interface AlertEvent extends OngoingAlert {
   /** The id stays the same when the alert is resent, so that receivers can drop duplicates. */
   readonly id: string;
   readonly state: 'began' | 'ended';
@@ -39,10 +39,10 @@ export interface CauseChange extends OpenCause {
 }
 
 /** The delivery state of alerts, stored under `notified` before each send for the next leader. */
-export interface Notified {
-  readonly open: readonly OpenCause[];
+export interface AlertState {
+  readonly open: readonly OngoingAlert[];
   /** The queue of undelivered alerts, oldest first. */
-  readonly unsent: readonly CauseChange[];
+  readonly unsent: readonly AlertEvent[];
   /** The number of older alerts that were dropped because `unsent` was full. */
   readonly dropped: number;
   /** The error of the last delivery, and since when deliveries fail, in ms since the epoch. */

@@ -51,8 +51,8 @@ export interface ProjectUnit extends WantedUnit {
  * - `last`: it is destroyed when everything else is up.
  * - `first`: it is destroyed in a handover, because a new unit needs its place.
  */
-export const removals = ['never', 'last', 'first'] as const;
-export type Removal = (typeof removals)[number];
+export const removalPolicies = ['never', 'last', 'first'] as const;
+export type RemovalPolicy = (typeof removalPolicies)[number];
 
 /** One step of a handover: the old units in `ends` stop to make room for those in `starts`. */
 export interface HandoverStep {
@@ -76,7 +76,7 @@ export interface RevisionContent {
   /** All units of the directory. An empty map means that the project is being destroyed. */
   readonly units: ReadonlyMap<string, ProjectUnit>;
   /** The project's units that are no longer in the directory, each with its removal policy. */
-  readonly dropped: ReadonlyMap<string, Removal>;
+  readonly dropped: ReadonlyMap<string, RemovalPolicy>;
   /** The existing units that the project takes over from other owners, with their incarnations. */
   readonly adopted: ReadonlyMap<string, Revision>;
 }

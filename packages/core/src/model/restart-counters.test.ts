@@ -1,45 +1,50 @@
 import fc from 'fast-check';
 import type { Assignment } from './assignment.ts';
-import { countersFor, countOnMachines, countRestart, hasCountersOf } from './restart-counters.ts';
-import type { UnitCounts } from './restart-counters.ts';
+import {
+  restartCountersFor,
+  bumpMachineCounters,
+  bumpRestartCounter,
+  hasCurrentCounters,
+} from './restart-counters.ts';
+import type { RestartCounters } from './restart-counters.ts';
 
 const machines = ['m1', 'm2', 'm3'];
 const all = new Set(machines);
 const on = (...ids: string[]) => ({ machines: ids, kept: all });
 
-function shown(counts: UnitCounts): string {
+function shown(counts: RestartCounters): string {
   return machines
-    .map((id) => countersFor(counts, id))
+    .map((id) => restartCountersFor(counts, id))
     .map(({ restarts, starts }) => `${restarts}/${starts}`)
     .join(' ');
 }
 
-const fresh: UnitCounts = { restarts: 2 };
-const uneven = countOnMachines(
+const fresh: RestartCounters = { restarts: 2 };
+const uneven = bumpMachineCounters(
   'restarts',
-  countOnMachines('restarts', fresh, on('m1')),
+  bumpMachineCounters('restarts', fresh, on('m1')),
   on('m1', 'm3'),
 );
 
-test.each<[string, UnitCounts, string]>([
+test.each<[string, RestartCounters, string]>([
   ['nothing', fresh, '2/0 2/0 2/0'],
-  ['a restart everywhere', countRestart(fresh), '3/0 3/0 3/0'],
+  ['a restart everywhere', bumpRestartCounter(fresh), '3/0 3/0 3/0'],
   ['restarts of single machines', uneven, '4/0 2/0 3/0'],
-  ['a restart everywhere after them', countRestart(uneven), '5/0 5/0 5/0'],
-  ['a start of one machine', countOnMachines('starts', uneven, on('m3')), '4/0 2/0 3/1'],
+  ['a restart everywhere after them', bumpRestartCounter(uneven), '5/0 5/0 5/0'],
+  ['a start of one machine', bumpMachineCounters('starts', uneven, on('m3')), '4/0 2/0 3/1'],
   [
     'a restart on one machine includes the start',
-    countOnMachines('restarts', countOnMachines('starts', uneven, on('m3')), on('m3')),
+    bumpMachineCounters('restarts', bumpMachineCounters('starts', uneven, on('m3')), on('m3')),
     '4/0 2/0 4/0',
   ],
   [
     'the counters of a machine without the unit are dropped',
-    countOnMachines('restarts', uneven, { machines: ['m3'], kept: new Set(['m2', 'm3']) }),
+    bumpMachineCounters('restarts', uneven, { machines: ['m3'], kept: new Set(['m2', 'm3']) }),
     '2/0 2/0 4/0',
   ],
   [
     'no machine has counters of its own any more',
-    countOnMachines('starts', uneven, { machines: [], kept: new Set() }),
+    bumpMachineCounters('starts', uneven, { machines: [], kept: new Set() }),
     '2/0 2/0 2/0',
   ],
 ])('%s', (_, counts, expected) => {
@@ -47,7 +52,7 @@ test.each<[string, UnitCounts, string]>([
 });
 
 test('a machine id like "constructor" has no counters', () => {
-  expect(countersFor({ restarts: 1, perMachine: {} }, 'constructor')).toEqual({
+  expect(restartCountersFor({ restarts: 1, perMachine: {} }, 'constructor')).toEqual({
     restarts: 1,
     starts: 0,
   });
@@ -64,14 +69,14 @@ const step = fc.oneof(
 test('no counter shrinks while the machine has the unit, and each request makes its counter grow', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
-      let counts: UnitCounts = { restarts: 0 };
+      let counts: RestartCounters = { restarts: 0 };
       for (const each of steps) {
         const next =
           each.type === 'all'
-            ? countRestart(counts)
-            : countOnMachines(each.type, counts, on(...each.machines));
+            ? bumpRestartCounter(counts)
+            : bumpMachineCounters(each.type, counts, on(...each.machines));
         for (const id of machines) {
-          const [before, after] = [countersFor(counts, id), countersFor(next, id)];
+          const [before, after] = [restartCountersFor(counts, id), restartCountersFor(next, id)];
           const isAsked = each.type === 'all' || each.machines.includes(id);
           const isRestart = each.type !== 'starts';
           expect({
@@ -109,5 +114,7 @@ test.each<[string, Partial<Assignment>, boolean]>([
     modRevision: 1,
     ...more,
   };
-  expect(hasCountersOf(countOnMachines('starts', uneven, on('m3')), assignment)).toBe(expected);
+  expect(hasCurrentCounters(bumpMachineCounters('starts', uneven, on('m3')), assignment)).toBe(
+    expected,
+  );
 });

@@ -1,23 +1,26 @@
 import type { Assignment } from './assignment.ts';
-import type { MachineCounts, Unit } from './unit.ts';
+import type { PerMachineCounters, Unit } from './unit.ts';
 
 /**
  * The counters of a unit. They carry requests that no desired state can express: "restart it" and
  * "start it again". An agent acts once for each increase that it sees, so a counter must never
  * shrink on a machine that has the unit.
  */
-export type UnitCounts = Pick<Unit, 'restarts' | 'perMachine'>;
+export type RestartCounters = Pick<Unit, 'restarts' | 'perMachine'>;
 
-const none: MachineCounts = { restarts: 0, starts: 0 };
+const none: PerMachineCounters = { restarts: 0, starts: 0 };
 
 /** Returns the counters for the unit's assignment to one machine. */
-export function countersFor({ restarts, perMachine }: UnitCounts, machine: string): MachineCounts {
+export function restartCountersFor(
+  { restarts, perMachine }: RestartCounters,
+  machine: string,
+): PerMachineCounters {
   const own = ownCounts(perMachine, machine);
   return { restarts: restarts + own.restarts, starts: own.starts };
 }
 
 /** Returns whether an assignment has the unit's present counters. */
-export function hasCountersOf(unit: UnitCounts, assignment: Assignment): boolean {
+export function hasCurrentCounters(unit: RestartCounters, assignment: Assignment): boolean {
   const own = ownCounts(unit.perMachine, assignment.machine);
   return (
     assignment.restarts === unit.restarts + own.restarts && (assignment.starts ?? 0) === own.starts
@@ -28,7 +31,7 @@ export function hasCountersOf(unit: UnitCounts, assignment: Assignment): boolean
  * Returns the counters after a restart on all machines. The new count exceeds that of every
  * machine, so the per-machine counters are dropped.
  */
-export function countRestart({ restarts, perMachine }: UnitCounts): UnitCounts {
+export function bumpRestartCounter({ restarts, perMachine }: RestartCounters): RestartCounters {
   const highest = Math.max(0, ...Object.values(perMachine ?? {}).map((own) => own.restarts));
   return { restarts: restarts + highest + 1 };
 }
@@ -37,11 +40,11 @@ export function countRestart({ restarts, perMachine }: UnitCounts): UnitCounts {
  * Returns the counters after a restart or start on the given machines.
  * @param kept - the machines that have the unit; the counters of all others are dropped
  */
-export function countOnMachines(
-  counter: keyof MachineCounts,
-  { restarts, perMachine }: UnitCounts,
+export function bumpMachineCounters(
+  counter: keyof PerMachineCounters,
+  { restarts, perMachine }: RestartCounters,
   { machines, kept }: { readonly machines: Iterable<string>; readonly kept: ReadonlySet<string> },
-): UnitCounts {
+): RestartCounters {
   const counts = new Map(Object.entries(perMachine ?? {}).filter(([id]) => kept.has(id)));
   for (const id of machines) {
     const own = counts.get(id) ?? none;
@@ -57,13 +60,13 @@ export function countOnMachines(
   return { restarts, perMachine: Object.fromEntries(sorted) };
 }
 
-function ownCounts(perMachine: UnitCounts['perMachine'], machine: string): MachineCounts {
+function ownCounts(perMachine: RestartCounters['perMachine'], machine: string): PerMachineCounters {
   if (perMachine === undefined || !Object.hasOwn(perMachine, machine)) return none;
   return perMachine[machine] ?? none;
 }
 
 /** Carries over a request to rerun a `Once=yes` job, unless the unit is stopped or changed. */
-export function keptRerun(
+export function carryOverRerun(
   before: Unit | null | undefined,
   { hash, desiredState }: Pick<Unit, 'hash' | 'desiredState'>,
 ): Pick<Unit, 'rerun'> {

@@ -4,7 +4,7 @@ import type { Revision } from './unit.ts';
 export const autoPort = 0;
 
 /** The range for `Ports=auto`, which lies below the ephemeral ports of Linux. */
-export const autoPorts = { first: 20_000, last: 29_999 } as const;
+export const autoPortRange = { first: 20_000, last: 29_999 } as const;
 
 export interface RoutePath {
   /** The path prefix: `/`, or segments without a trailing slash, like `/api/v1`. */

@@ -42,7 +42,7 @@ export interface TimerWrite {
 /** A timer's timestamp that lies further in the future is ignored as coming from a wrong clock. */
 export const maxTimerSkewMs = 5 * 60_000;
 
-export function hasRunFailed({ result }: Pick<TimerRun, 'result'>): boolean {
+export function hasTimerRunFailed({ result }: Pick<TimerRun, 'result'>): boolean {
   return !['running', 'success', 'condition', 'exec-condition'].includes(result);
 }
 

@@ -41,7 +41,7 @@ export interface TreeCopy {
 }
 
 /** The replication status of a tree on the keepers, at one revision of etcd. */
-export interface TreeStanding {
+export interface TreeReplicationStatus {
   /** The mod revision of `tree/<digest>`. 0 if there is no such record. */
   readonly record: Revision;
   /** The mod revision of `keepers`. 0 if there is no such record. */
@@ -56,7 +56,10 @@ export interface TreeStanding {
 }
 
 /** Whether the cluster can spare this machine's copy of a tree. Local units may still use it. */
-export function isSpareCopy(machine: string, { record, keepers }: TreeStanding): boolean {
+export function isSpareTreeCopy(
+  machine: string,
+  { record, keepers }: TreeReplicationStatus,
+): boolean {
   if (record === 0) return true;
   return (
     keepers.length > 0 &&

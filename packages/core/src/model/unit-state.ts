@@ -1,7 +1,7 @@
 import { formatBytes } from '../text/quantities.ts';
 import type { CheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
-import type { RunMark } from './job-run.ts';
+import type { JobRunMark } from './job-run.ts';
 import type { TimerState } from './timer.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
@@ -50,11 +50,11 @@ export interface UnitState {
   /** The port that the machine has given the copy for `Ports=auto`. */
   readonly port?: number;
   /** Only for a job with `Once=yes`: the progress of its latest run on this machine. */
-  readonly mark?: RunMark;
+  readonly mark?: JobRunMark;
   /** Present for every timer unit, unless an older agent reports the state. */
   readonly timer?: TimerState;
   /** Present if the copy is kept from before a restore. It may then have no assignment here. */
-  readonly kept?: Kept;
+  readonly kept?: KeptUnitInfo;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;
   /**
@@ -90,7 +90,7 @@ export interface UnitState {
  * Marks a unit that the machine had before a restore, and that the restored assignments would stop
  * or restart. The agent leaves such a unit alone.
  */
-export interface Kept {
+export interface KeptUnitInfo {
   /** The desired state in the last assignment that the agent carried out. */
   readonly desiredState: Exclude<DesiredState, 'inactive'>;
   /** The revision of that assignment. It tells which of two copies was launched later. */
@@ -112,10 +112,10 @@ export type ProblemDetails =
   | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
 /** The image pull or file fetch that a unit waits for. At most one field is present. */
-export type Download = Pick<UnitState, 'pulling' | 'fetching'>;
+export type PendingDownload = Pick<UnitState, 'pulling' | 'fetching'>;
 
 /** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`, or null without a download. */
-export function downloadPhrase(state: Download | null | undefined): string | null {
+export function describeDownload(state: PendingDownload | null | undefined): string | null {
   if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
   if (state?.fetching === undefined) return null;
   const { path, bytes, totalBytes } = state.fetching;

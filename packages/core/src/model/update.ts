@@ -1,20 +1,20 @@
 import type { Origin, Revision } from './unit.ts';
 
 /** Whether a reboot is needed. `unknown`, as before the second poll, never counts as `yes`. */
-export const rebootNeeds = ['yes', 'no', 'unknown'] as const;
+export const rebootNeedValues = ['yes', 'no', 'unknown'] as const;
 
 /** A machine's report about its operating system, as a part of its presence. */
-export interface MachineSystem {
+export interface MachineOsStatus {
   /** The version that was booted. Absent if it is not known. */
   readonly version?: string;
   /** The release of the kernel that runs, as `uname -r` prints it. Absent with an older musterd. */
   readonly kernel?: string;
-  readonly rebootNeed: (typeof rebootNeeds)[number];
+  readonly rebootNeed: (typeof rebootNeedValues)[number];
   /** For `yes`, what demands the reboot, like `/run/reboot-required`. For `unknown`, the error. */
   readonly source?: string;
   /** Since when a reboot is needed, or else when the machine booted, in ms since the epoch. */
   readonly since?: number;
-  /** The version that a reboot brings, or `anyOtherVersion`. Absent if it is not known. */
+  /** The version that a reboot brings, or `unknownNextOsVersion`. Absent if it is not known. */
   readonly nextVersion?: string;
   /** The machine has begun to reboot, so the leader can no longer withdraw its permission. */
   readonly goesDown?: true;
@@ -27,7 +27,7 @@ export interface MachineSystem {
 }
 
 /** The placeholder that update_engine reports for an installed version that it has forgotten. */
-export const anyOtherVersion = '0.0.0';
+export const unknownNextOsVersion = '0.0.0';
 
 /** The machine metadata key that names the machine's update group. */
 export const updateGroupKey = 'update-group';

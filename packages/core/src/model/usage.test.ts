@@ -1,5 +1,5 @@
 import { countersOf } from '../testing/counters.ts';
-import { useBetween } from './usage.ts';
+import { usageBetweenSamples } from './usage.ts';
 
 const round = (at: number, cpuSeconds: number | null, machine = 'm1') => [
   { machine, at, units: [countersOf('a.service', { cpuSeconds, writtenBytes: at })] },
@@ -13,11 +13,11 @@ test.each([
   ['the same sample twice', round(3000, 3), null],
   ['a rebooted machine', round(90_000, 2), null],
 ])('the CPUs of %s', (_, before, cpus) => {
-  expect(useBetween(before, round(3000, 3))).toMatchObject([{ machine: 'm1', cpus }]);
+  expect(usageBetweenSamples(before, round(3000, 3))).toMatchObject([{ machine: 'm1', cpus }]);
 });
 
 test('each rate has its own counter', () => {
-  expect(useBetween(round(1000, 2), round(3000, 3))).toMatchObject([
+  expect(usageBetweenSamples(round(1000, 2), round(3000, 3))).toMatchObject([
     { readBytesPerSecond: 0, writtenBytesPerSecond: 1000 },
   ]);
 });
@@ -26,5 +26,7 @@ test('a unit that does not run is listed only after an OOM kill', () => {
   const units = [null, 0, 1].map((oomKills) =>
     countersOf('a.service', { cpuSeconds: null, oomKills }),
   );
-  expect(useBetween([], [{ machine: 'm1', at: 0, units }])).toMatchObject([{ oomKills: 1 }]);
+  expect(usageBetweenSamples([], [{ machine: 'm1', at: 0, units }])).toMatchObject([
+    { oomKills: 1 },
+  ]);
 });

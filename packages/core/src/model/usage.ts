@@ -1,5 +1,5 @@
 /** A unit's cgroup counters. A value is null if it is not measured, or the unit has no cgroup. */
-export interface UnitCounters {
+export interface CgroupCounters {
   readonly unit: string;
   /** The CPU and I/O counters restart at 0 when the unit gets a new cgroup. */
   readonly cpuSeconds: number | null;
@@ -14,15 +14,15 @@ export interface UnitCounters {
 }
 
 /** One sample of the resource usage of a machine's units. It is never stored. */
-export interface UseSample {
+export interface UsageSample {
   /** When the sample was taken, in ms on the machine's boot clock. */
   readonly at: number;
-  readonly units: readonly UnitCounters[];
+  readonly units: readonly CgroupCounters[];
 }
 
-type Round = readonly (UseSample & { readonly machine: string })[];
+type Round = readonly (UsageSample & { readonly machine: string })[];
 
-export interface CopyUse extends UnitCounters {
+export interface CopyUsage extends CgroupCounters {
   readonly machine: string;
   /** The CPU usage, where 1 means one fully busy CPU. */
   readonly cpus: number | null;
@@ -31,13 +31,13 @@ export interface CopyUse extends UnitCounters {
 }
 
 /** How long a machine caches a usage sample. */
-export const sampleKeptMs = 1000;
+export const usageSampleCacheMs = 1000;
 
 /**
  * Computes usage rates between two rounds of samples, for the copies in the later round that have a
  * cgroup or had an out-of-memory kill. A rate is null unless both rounds have its counter.
  */
-export function useBetween(before: Round, after: Round): CopyUse[] {
+export function usageBetweenSamples(before: Round, after: Round): CopyUsage[] {
   const samples = new Map(before.map((sample) => [sample.machine, sample]));
   return after.flatMap(({ machine, at, units }) => {
     const earlier = samples.get(machine);

@@ -1,7 +1,7 @@
 import type { Address } from '../model/address.ts';
 import { isDnsLabel } from '../options/network-name.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { nameTable } from './name-table.ts';
+import { buildHostNameTable } from './name-table.ts';
 
 /** musl reads only the first 511 bytes of a line. */
 const maxLineBytes = 500;
@@ -12,9 +12,9 @@ const maxHostnameBytes = 64;
  * Returns the lines for hosts(5), without line ends and in a stable order. The first name in each
  * line is the machine's, so that a reverse lookup of the address gives the machine.
  */
-export function hostsLines(addresses: Iterable<Address>): string[] {
+export function hostsFileLines(addresses: Iterable<Address>): string[] {
   const machines = groupBy(
-    nameTable(addresses),
+    buildHostNameTable(addresses),
     ({ address }) => `${address.ip} ${address.machine}`,
   );
   return [...machines]

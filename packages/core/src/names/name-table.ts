@@ -17,7 +17,7 @@ interface NameEntry {
  * The result is sorted by name, unit and machine. The name of a template comes before those of its
  * instances.
  */
-export function nameTable(addresses: Iterable<Address>): NameEntry[] {
+export function buildHostNameTable(addresses: Iterable<Address>): NameEntry[] {
   const byName = new Map<string, NameEntry[]>();
   const add = (sortKey: string, entry: NameEntry): void => {
     const entries = byName.get(sortKey);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { Address } from '../model/address.ts';
-import { hostsLines } from './hosts-lines.ts';
-import { nameTable } from './name-table.ts';
+import { hostsFileLines } from './hosts-lines.ts';
+import { buildHostNameTable } from './name-table.ts';
 
 /** Reads `web@1:3` as a copy that is up on machine 3. With a `?` at its end it is not up. */
 function copy(text: string): Address {
@@ -28,13 +28,13 @@ test.each([
   ['echo.socket:1 echo:1?', 'echo=m1'],
   ['machine:1 machine@node-1:2 Db:1 a_b:1 web@a_b:1 web@:1 a.b.service:1 a-:1', ''],
 ])('the copies %s give the names %s', (copies, names) => {
-  const table = nameTable(copies.split(' ').map(copy));
+  const table = buildHostNameTable(copies.split(' ').map(copy));
   const shown = table.map(({ name, address }) => name.replace('.muster', `=${address.machine}`));
   expect(shown.join(' ')).toBe(names);
 });
 
 test('a line has the machine first, and each name once', () => {
-  expect(hostsLines(['web@2:3', 'web@1:3', 'db:3'].map(copy))).toEqual([
+  expect(hostsFileLines(['web@2:3', 'web@1:3', 'db:3'].map(copy))).toEqual([
     '10.0.0.3 node-3.machine.muster db.muster web.muster 1.web.muster 2.web.muster',
   ]);
 });
@@ -47,7 +47,7 @@ test.each([
     (ip): [Partial<Address>, string[]] => [{ ip }, []],
   ),
 ])('a machine that reports %j gets the lines %j', (reported, lines) => {
-  expect(hostsLines([{ ...copy('db:1'), ...reported }])).toEqual(lines);
+  expect(hostsFileLines([{ ...copy('db:1'), ...reported }])).toEqual(lines);
 });
 
 const prefixes = ['db', 'web', 'x'.repeat(63), 'y'.repeat(63)];
@@ -70,8 +70,8 @@ function modelLookup(copies: readonly Address[], stem: string): string[] {
 
 test('a lookup in the lines gives what a simple model gives, in any order of the records', () => {
   const property = fc.property(clusters, (copies) => {
-    const lines = hostsLines(copies);
-    expect(hostsLines(copies.toReversed())).toEqual(lines);
+    const lines = hostsFileLines(copies);
+    expect(hostsFileLines(copies.toReversed())).toEqual(lines);
     expect(lines.filter((line) => line.length >= 500)).toEqual([]);
     const rows = lines.map((line) => line.split(' '));
     for (const stem of units) {

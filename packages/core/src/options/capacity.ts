@@ -1,11 +1,11 @@
 import type { Capacity } from '../model/machine.ts';
-import type { Need, ResourceKind } from './resources.ts';
+import type { ResourceNeed, ResourceKind } from './resources.ts';
 
 /** Resources in bytes, thousandths of a CPU, and tasks. Whole numbers keep the sums exact. */
-export type Amounts = Readonly<Record<ResourceKind, number>>;
+export type ResourceAmounts = Readonly<Record<ResourceKind, number>>;
 
 /** Returns the total resources of a machine. Infinity stands for an unknown amount. */
-export function capacityOf({ cpus, memoryBytes, diskBytes, tasks }: Capacity): Amounts {
+export function capacityOf({ cpus, memoryBytes, diskBytes, tasks }: Capacity): ResourceAmounts {
   return {
     memory: memoryBytes,
     cpu: Math.floor(cpus * 1000),
@@ -17,7 +17,7 @@ export function capacityOf({ cpus, memoryBytes, diskBytes, tasks }: Capacity): A
 /**
  * Returns what all units of a machine can have together: its capacity without the reserved part.
  */
-export function allocatableOf(capacity: Capacity): Amounts {
+export function allocatableOf(capacity: Capacity): ResourceAmounts {
   const { memory, cpu, disk, tasks } = capacityOf(capacity);
   const { reserved } = capacity;
   const left = (all: number, kept: number | undefined): number => Math.max(0, all - (kept ?? 0));
@@ -33,7 +33,7 @@ export function allocatableOf(capacity: Capacity): Amounts {
  * Returns how much a unit needs on one machine, where a percentage depends on the machine's size.
  * @param total - the machine's capacity; if it is not known, the need counts as 0
  */
-export function amountOn(total: Amounts, { kind, amount }: Need): number {
+export function amountOnMachine(total: ResourceAmounts, { kind, amount }: ResourceNeed): number {
   if (total[kind] === Infinity) return 0;
   if (amount.type === 'count') return amount.count;
   return Math.floor((total[kind] * amount.permyriad) / 10_000);

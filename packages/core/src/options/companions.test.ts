@@ -1,4 +1,4 @@
-import { companionNames, companionWarnings } from './companions.ts';
+import { companionUnitNames, companionWarnings } from './companions.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 
 const service = '[Service]\nExecStart=/bin/true\n';
@@ -77,7 +77,7 @@ test.each<[string, string, boolean, boolean]>([
 ])('a unit %s', (_, fleet, isWanted, isBeside) => {
   const file = parseUnitFile(timer);
   const other = { file: parseUnitFile(`${service}${fleet}`), isWanted };
-  expect(companionNames(file, 'job.timer')).toEqual(['job.service']);
+  expect(companionUnitNames(file, 'job.timer')).toEqual(['job.service']);
   const warnings = companionWarnings(file, 'job.timer', (unit) =>
     unit === 'job.service' ? other : null,
   );

@@ -4,11 +4,11 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import {
   expandSpecifiers,
-  groupNameOf,
+  templateOrName,
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
-import { isPeer, readPeer } from './machine-of.ts';
+import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
 import { readUnitNames, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
@@ -35,7 +35,7 @@ interface Companion {
 }
 
 /** Returns the units that `companionWarnings` will pass to `find`. */
-export function companionNames(file: UnitFile, name: string): string[] {
+export function companionUnitNames(file: UnitFile, name: string): string[] {
   return unique(
     companionsOf(file, name).flatMap(({ unit, template }) =>
       [unit, template].filter((each) => each !== null),
@@ -56,10 +56,10 @@ export function companionWarnings(
   const companions = companionsOf(file, name);
   if (companions.length === 0) return [];
   const { machineOf, isGlobal, machineId } = parseRequirements(file, name).requirements;
-  const peers = machineOf.map(readPeer);
+  const peers = machineOf.map(parseMachineOf);
   const own = { name, machineId };
   const missing = companions.filter(({ unit, template }) => {
-    const isFollowed = unit !== null && peers.some((peer) => isPeer(peer, unit));
+    const isFollowed = unit !== null && peers.some((peer) => matchesMachineOf(peer, unit));
     return !isFollowed && !isBeside(unit, own, find) && !isBeside(template, own, find);
   });
   // A global unit cannot have MachineOf=, so its companions have to be global as well.
@@ -76,12 +76,12 @@ export function triggeredUnit(file: UnitFile, name: string): string | null {
  * Finds triggers of, and dependencies on, a `Once=yes` job that cannot work with such a job.
  * @param isOnce - returns null if the unit is not known
  */
-export function onceMisuses(
+export function onceJobMisuses(
   file: UnitFile,
   name: string,
   isOnce: (unit: string) => boolean | null,
 ): string[] {
-  const isJob = (unit: string): boolean => isOnce(unit) ?? isOnce(groupNameOf(unit)) ?? false;
+  const isJob = (unit: string): boolean => isOnce(unit) ?? isOnce(templateOrName(unit)) ?? false;
   const started = triggeredUnit(file, name);
   return [
     ...(started !== null && isJob(started)
@@ -108,7 +108,11 @@ function isBeside(
   const { isGlobal, machineOf, machineId: id } = parseRequirements(known.file, unit).requirements;
   // MachineID= can be the whole machine-id, or only its first 8 digits.
   const isPinnedAlike = id !== null && id.slice(0, 8) === machineId?.slice(0, 8);
-  return isGlobal || isPinnedAlike || machineOf.some((peer) => isPeer(readPeer(peer), name));
+  return (
+    isGlobal ||
+    isPinnedAlike ||
+    machineOf.some((peer) => matchesMachineOf(parseMachineOf(peer), name))
+  );
 }
 
 function warningFor(companion: Companion): string {

@@ -1,6 +1,6 @@
 import type { Probe, ProbeTarget } from '../model/check-state.ts';
 import { autoPort } from '../model/route.ts';
-import { lastOptionUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
+import { lastOptionUnquoted, quadletTypeIn, splitEmbedded } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -14,8 +14,8 @@ import type { PortClaim } from './ports.ts';
 import { readResources } from './resources.ts';
 import { isOneshot } from './service-type.ts';
 
-/** A health check: the probe of `Check=`, with its intervals and timeouts. */
-export interface Check {
+/** A health check: the probe of `HealthCheck=`, with its intervals and timeouts. */
+export interface HealthCheck {
   readonly probe: Probe;
   readonly intervalMs: number;
   /** The file sets `CheckIntervalSec=`, so even a failed probe is not retried sooner. */
@@ -66,15 +66,15 @@ interface Source {
   readonly file: UnitFile;
   readonly name: string;
   readonly ports: readonly PortClaim[];
-  /** The default value of `Check=`, which a route implies. */
+  /** The default value of `HealthCheck=`, which a route implies. */
   readonly implied?: string | undefined;
 }
 
-/** Parses `Check=` and its time options. `valueOf` returns an option's last value, or null. */
+/** Parses `HealthCheck=` and its time options. `valueOf` returns an option's last value, or null. */
 export function readHealthCheck(
   source: Source,
   valueOf: (option: string) => string | null,
-): UnitFileFindings & { check: Check | null } {
+): UnitFileFindings & { check: HealthCheck | null } {
   const problems: string[] = [];
   const span = timeSpanOptionReader(valueOf, problems);
   // A command keeps its quotes and specifiers, which `valueOf` would resolve.
@@ -106,7 +106,7 @@ export function readHealthCheck(
 }
 
 /** Whether the unit has a network name and could have a health check, but has none configured. */
-export function lacksCheck(file: UnitFile, name: string): boolean {
+export function lacksHealthCheck(file: UnitFile, name: string): boolean {
   const ports = reachablePorts(name, readResources(file, name).resources);
   const isSilent = ['Check', 'Route'].every((option) => lastFleetLine(file, option) === null);
   return ports.length > 0 && isSilent && typeProblem(file, name) === null;
@@ -123,14 +123,14 @@ export function portsDependOnInstance({ options }: UnitFile, name: string): bool
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
 export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
-  const pod = splitFiles(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
+  const pod = splitEmbedded(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
 }
 
 const examples =
   'Check=/up, Check=http://:8080/up, Check=tcp, Check=exec pg_isready -q, Check=container or Check=none';
 
-/** Parses the value of `Check=`. On error, returns the problem as a phrase with an example. */
+/** Parses the value of `HealthCheck=`. On error, returns the problem as a phrase with an example. */
 function readProbe(text: string, source: Source): Probe | string {
   const { file, name } = source;
   const unfit = typeProblem(file, name);
@@ -170,7 +170,7 @@ function commandProblem(command: string): string | null {
     : null;
 }
 
-/** Validates `Check=container`. Without `HealthCmd=`, the image may still define a command. */
+/** Validates `HealthCheck=container`. Without `HealthCmd=`, the image may still define a command. */
 function containerProblem(file: UnitFile): string | null {
   if (quadletTypeIn(file) === null)
     return 'is only for a .container file; a service takes, for example, Check=/up';

@@ -8,11 +8,11 @@ import type { Glob } from '../text/glob.ts';
 type MachineOfPattern =
   { readonly type: 'name'; readonly name: string } | { readonly type: 'glob'; readonly glob: Glob };
 
-export function readPeer(word: string): MachineOfPattern {
+export function parseMachineOf(word: string): MachineOfPattern {
   if (!/[*?[]/.test(word)) return { type: 'name', name: word };
   return { type: 'glob', glob: compileGlob(word) };
 }
 
-export function isPeer(pattern: MachineOfPattern, unit: string): boolean {
+export function matchesMachineOf(pattern: MachineOfPattern, unit: string): boolean {
   return pattern.type === 'name' ? pattern.name === unit : pattern.glob.matches(unit);
 }

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { formatMetadataTest, meetsMetadataTest, metadataMismatch } from './metadata-expression.ts';
 import type { MetadataTest } from './metadata-expression.ts';
-import { readMetadata } from './metadata.ts';
+import { readMetadataOption } from './metadata.ts';
 
-const read = (...values: string[]) => readMetadata('MachineMetadata', values);
+const read = (...values: string[]) => readMetadataOption('MachineMetadata', values);
 
 test.each<[value: string, expected: MetadataTest]>([
   ['disk!=hdd', { type: 'not-in', key: 'disk', values: ['hdd'] }],

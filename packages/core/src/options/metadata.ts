@@ -15,7 +15,7 @@ type Condition = { readonly key: string; readonly value: string } | MetadataTest
  * Reads the values of `MachineMetadata=`, or of another option with the same syntax. Everything
  * that was a `key=value` for fleet still is one, even if the value contains spaces or parentheses.
  */
-export function readMetadata(
+export function readMetadataOption(
   option: string,
   values: readonly string[],
 ): MetadataConditions & UnitFileFindings {

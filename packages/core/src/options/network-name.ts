@@ -2,7 +2,7 @@ import type { ReachablePort } from '../model/address.ts';
 import { autoPort } from '../model/route.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 import type { PortClaim } from './ports.ts';
-import type { Resources } from './resources.ts';
+import type { UnitResources } from './resources.ts';
 
 interface NetworkNames {
   /** `db.muster` for `db.service`, and `1.web.muster` for `web@1.service`. */
@@ -26,7 +26,7 @@ export function isDnsLabel(text: string): boolean {
 }
 
 /** Returns the ports that other machines reach under a unit's host name, sorted. */
-export function reachablePorts(unit: string, resources: Resources | null): ReachablePort[] {
+export function reachablePorts(unit: string, resources: UnitResources | null): ReachablePort[] {
   if (resources === null || (resources.ports.length === 0 && !resources.hasAutoPort)) return [];
   if (networkNames(unit) === null) return [];
   const ports = new Map<string, ReachablePort>();
@@ -41,7 +41,7 @@ export function isNonLoopbackPort({ address }: PortClaim): boolean {
   return !/^127\.|^::1(?:%|$)/.test(address ?? '');
 }
 
-export function networkNameWarnings(unit: string, resources: Resources | null): string[] {
+export function networkNameWarnings(unit: string, resources: UnitResources | null): string[] {
   const option = resources?.hasAutoPort
     ? 'Ports=auto'
     : resources?.ports.find(isNonLoopbackPort)?.option;

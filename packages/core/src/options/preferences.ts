@@ -3,7 +3,7 @@ import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import { readMetadata } from './metadata.ts';
+import { readMetadataOption } from './metadata.ts';
 import { isValidMetadataKey } from './metadata-expression.ts';
 import type { MetadataTest } from './metadata-expression.ts';
 import {
@@ -25,11 +25,11 @@ export interface Preferences {
   readonly avoid: readonly MetadataTest[];
   /** Globs of units that should not be on the machine. Each matching unit there counts. */
   readonly avoidUnits: readonly string[];
-  readonly spread: Spread | null;
+  readonly spread: SpreadPreference | null;
 }
 
 /** Spreads units evenly over the values of a metadata key, for example over zones. */
-export interface Spread {
+export interface SpreadPreference {
   readonly key: string;
   /** Globs of the units to count. If there are none: all instances of the unit's template. */
   readonly units: readonly string[];
@@ -56,7 +56,7 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
   const [prefer, avoid] = (['PreferMetadata', 'AvoidMetadata'] as const).map((option) =>
-    readMetadata(option, fleetValues(file, name, option)),
+    readMetadataOption(option, fleetValues(file, name, option)),
   );
   const avoidUnits = readUnitNames(file, name, fleetSection, ['AvoidUnits']);
   const spreadUnits = readUnitNames(file, name, fleetSection, ['SpreadUnits']);
@@ -95,7 +95,7 @@ function impliedAvoidance(file: UnitFile, name: string): string[] {
 /**
  * Several plain values of one key are one preference: `disk=ssd` and `disk=nvme` are equally good.
  */
-function testsOf(read: ReturnType<typeof readMetadata> | undefined): MetadataTest[] {
+function testsOf(read: ReturnType<typeof readMetadataOption> | undefined): MetadataTest[] {
   if (read === undefined) return [];
   const pairs = [...read.metadata].map(([key, values]) => ({ type: 'in' as const, key, values }));
   return [...pairs, ...read.metadataTests];

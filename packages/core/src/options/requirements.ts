@@ -3,7 +3,7 @@ import type { FileRequirements } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
-import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
+import { joinedPodAndNetworkUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
 import { closestWithin, closestWord } from '../text/suggestions.ts';
@@ -14,9 +14,9 @@ import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
 import type { AvailabilityPolicy } from './availability.ts';
 import { healthCheckOptions, portsDependOnInstance, readHealthCheck } from './health-check.ts';
-import type { Check } from './health-check.ts';
-import { isPeer, readPeer } from './machine-of.ts';
-import { readMetadata } from './metadata.ts';
+import type { HealthCheck } from './health-check.ts';
+import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
+import { readMetadataOption } from './metadata.ts';
 import type { MetadataConditions } from './metadata-expression.ts';
 import { reachablePorts } from './network-name.ts';
 import { readOnPartition } from './on-partition.ts';
@@ -38,7 +38,7 @@ import type { ReplacementPolicy } from './replacement.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
 import type { Reschedule } from './reschedule.ts';
 import { readResources, resourceOptions } from './resources.ts';
-import type { Resources } from './resources.ts';
+import type { UnitResources } from './resources.ts';
 import { checkImpliedByRoute, readRouting, routingOptions } from './routing.ts';
 import type { UnitRouting } from './routing.ts';
 import { endsWhenDone, isOneshot, readOnceOption } from './service-type.ts';
@@ -71,11 +71,11 @@ export interface Requirements
   readonly onPartition: OnPartition;
   readonly availability: AvailabilityPolicy;
   /** The health check. Without one, muster knows only whether the unit is active. */
-  readonly check: Check | null;
+  readonly check: HealthCheck | null;
   readonly replacement: ReplacementPolicy;
   readonly preferences: Preferences | null;
   /** Null if the unit reserves nothing. */
-  readonly resources: Resources | null;
+  readonly resources: UnitResources | null;
 }
 
 interface ParsedRequirements extends UnitFileFindings {
@@ -91,7 +91,7 @@ interface ParsedRequirements extends UnitFileFindings {
  * Reads the requirements of the unit `name` from `[X-Fleet]` and from the dependencies in `[Unit]`.
  */
 export function parseRequirements(file: UnitFile, name: string): ParsedRequirements {
-  const metadata = readMetadata(
+  const metadata = readMetadataOption(
     'MachineMetadata',
     ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) => fleetValues(file, name, o)),
   );
@@ -119,10 +119,10 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const laterType = needsQuadlet ? newestQuadletTypeUsed(file) : undefined;
   const machineOf = unique([
     ...readUnitNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
-    ...(needsQuadlet && !isFixed ? joinedUnits(file) : []),
+    ...(needsQuadlet && !isFixed ? joinedPodAndNetworkUnits(file) : []),
   ]);
-  const peers = machineOf.slice(0, maxNames).map(readPeer);
-  const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
+  const peers = machineOf.slice(0, maxNames).map(parseMachineOf);
+  const isOfPeers = (unit: string): boolean => peers.some((peer) => matchesMachineOf(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const { isSticky, ...sticky } = readStickyOption(valueOf('Sticky'), isGlobal);
   const { isOnce, ...once } = readOnceOption(file, name, {
@@ -362,7 +362,7 @@ function rescheduleWarnings({ isGlobal, isSticky, machineId }: Requirements): st
 function machineOfWarnings({ machineOf }: Requirements, name: string): string[] {
   if (parseUnitName(name).isTemplate) return [];
   return machineOf
-    .filter((peer) => readPeer(peer).type === 'name')
+    .filter((peer) => parseMachineOf(peer).type === 'name')
     .filter((peer) => parseUnitName(peer).isTemplate || withDefaultSuffix(peer) !== peer)
     .map((peer) =>
       parseUnitName(peer).isTemplate
@@ -372,7 +372,7 @@ function machineOfWarnings({ machineOf }: Requirements, name: string): string[] 
 }
 
 function globWarnings({ machineOf, conflicts, replaces }: Requirements): string[] {
-  const peers = machineOf.filter((peer) => readPeer(peer).type === 'glob');
+  const peers = machineOf.filter((peer) => parseMachineOf(peer).type === 'glob');
   return malformedPatternWarnings([...conflicts, ...replaces, ...peers]);
 }
 

@@ -8,7 +8,7 @@ import {
   parseMilliCpus,
   parsePermyriad,
 } from '../text/quantities.ts';
-import type { Amount } from '../text/quantities.ts';
+import type { ResourceAmount } from '../text/quantities.ts';
 import { hasAutoPort, portsOptionWords } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
@@ -22,17 +22,17 @@ export const resourceKinds = ['memory', 'cpu', 'disk', 'tasks'] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
 
 /** The amount of one resource that the scheduler reserves for a unit on its machine. */
-export interface Need {
+export interface ResourceNeed {
   readonly kind: ResourceKind;
-  readonly amount: Amount;
+  readonly amount: ResourceAmount;
   /** The line of the unit file that the amount comes from: `MemoryMax=1G`. */
   readonly option: string;
 }
 
 /** The resources of a machine that a unit uses. */
-export interface Resources {
+export interface UnitResources {
   /** At most one for each kind, without zeros. */
-  readonly needs: readonly Need[];
+  readonly needs: readonly ResourceNeed[];
   /** The CPUs of `AllowedCPUs=`, which the machine must have. Null if any will do. */
   readonly allowedCpus: { readonly numbers: readonly number[]; readonly option: string } | null;
   readonly ports: readonly PortClaim[];
@@ -44,7 +44,7 @@ export interface Resources {
 
 interface ParsedResources extends UnitFileFindings {
   /** Null if the unit uses none of these resources. */
-  readonly resources: Resources | null;
+  readonly resources: UnitResources | null;
 }
 
 const reservations = {
@@ -65,7 +65,7 @@ export const resourceOptions = [
 const limits: readonly {
   readonly kind: ResourceKind;
   readonly option: string;
-  readonly parse: (text: string) => Amount | null;
+  readonly parse: (text: string) => ResourceAmount | null;
   readonly besides?: true;
 }[] = [
   { kind: 'memory', option: 'MemoryHigh', parse: parseByteAmount },
@@ -125,7 +125,7 @@ const relevant: readonly string[] = [
   'PublishPort',
 ];
 
-function amountIn(amount: Amount): number {
+function amountIn(amount: ResourceAmount): number {
   return amount.type === 'count' ? amount.count : amount.permyriad;
 }
 
@@ -133,8 +133,8 @@ function readReservations(
   file: UnitFile,
   name: string,
   problems: string[],
-): Map<ResourceKind, Need> {
-  const found = new Map<ResourceKind, Need>();
+): Map<ResourceKind, ResourceNeed> {
+  const found = new Map<ResourceKind, ResourceNeed>();
   for (const [option, { kind, parse, like }] of Object.entries(reservations)) {
     const text = expanded(lastOption(file, 'X-Fleet', option), name);
     if (text === null) continue;
@@ -160,12 +160,12 @@ function dependsOnInstance(value: string, name: string): boolean {
 /**
  * Returns at most one limit of each kind. Like systemd, it ignores invalid values with a warning.
  */
-function readLimits(file: UnitFile, name: string, warnings: string[]): Need[] {
+function readLimits(file: UnitFile, name: string, warnings: string[]): ResourceNeed[] {
   const section = sections.get(parseUnitName(name).type);
   if (section === undefined) return [];
-  const found = new Map<ResourceKind, Need>();
+  const found = new Map<ResourceKind, ResourceNeed>();
   for (const { kind, option, parse, besides } of limits) {
-    let last: Need | null = null;
+    let last: ResourceNeed | null = null;
     for (const text of optionValues(file, section, option)) {
       const amount = parse(text);
       if (text === 'infinity') last = null;
@@ -181,23 +181,23 @@ function readLimits(file: UnitFile, name: string, warnings: string[]): Need[] {
 }
 
 /** A percentage and an absolute amount are not comparable without knowing the machine's size. */
-function isLess({ amount: a }: Need, { amount: b }: Need): boolean {
+function isLess({ amount: a }: ResourceNeed, { amount: b }: ResourceNeed): boolean {
   return a.type === b.type && amountIn(a) < amountIn(b);
 }
 
-function parseCpuAmount(text: string): Amount | null {
+function parseCpuAmount(text: string): ResourceAmount | null {
   const count = parseMilliCpus(text);
   return count === null ? null : { type: 'count', count };
 }
 
 /** `CPUQuota=` accepts only a percentage of one CPU. */
-function parseQuota(text: string): Amount | null {
+function parseQuota(text: string): ResourceAmount | null {
   return parsePermyriad(text) === null ? null : parseCpuAmount(text);
 }
 
 function tooSmallLimits(
-  reserved: ReadonlyMap<ResourceKind, Need>,
-  limited: readonly Need[],
+  reserved: ReadonlyMap<ResourceKind, ResourceNeed>,
+  limited: readonly ResourceNeed[],
 ): string[] {
   return limited.flatMap((limit) => {
     const need = reserved.get(limit.kind);
@@ -211,7 +211,7 @@ function readAllowedCpus(
   file: UnitFile,
   name: string,
   warnings: string[],
-): Resources['allowedCpus'] {
+): UnitResources['allowedCpus'] {
   const section = sections.get(parseUnitName(name).type);
   if (section === undefined) return null;
   const all = new Set<number>();

@@ -6,12 +6,12 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { portsDependOnInstance, portsOfPod } from './health-check.ts';
 import { isNonLoopbackPort } from './network-name.ts';
-import type { Resources } from './resources.ts';
+import type { UnitResources } from './resources.ts';
 
 export interface RoutedUnit {
   readonly file: UnitFile;
   readonly name: string;
-  readonly resources: Resources | null;
+  readonly resources: UnitResources | null;
 }
 
 /** Routes are limited, because the address record of each copy repeats all of them. */

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { autoPort } from '../model/route.ts';
-import { generatorInput } from '../quadlet/generator.ts';
-import { keptExcerpt } from '../recovery/kept.ts';
+import { quadletGeneratorInput } from '../quadlet/generator.ts';
+import { keptUnitFileExcerpt } from '../recovery/kept.ts';
 import { factsOf } from '../unit-facts/unit-facts.ts';
-import { changedOptions, needsRestart, runtimeHash } from '../unit-file/compare.ts';
+import { changedOptions, needsRestart, runtimeOptionsHash } from '../unit-file/compare.ts';
 import { hashUnitFile, parseUnitFile } from '../unit-file/parser.ts';
-import { lacksCheck } from './health-check.ts';
+import { lacksHealthCheck } from './health-check.ts';
 import { parseRequirements } from './requirements.ts';
 
 const service = '[Service]\nExecStart=/bin/web\n';
@@ -53,7 +53,7 @@ test.each([
 ])('%s in %s is accepted, and outlives a restore', (fleet, name, body, routes) => {
   const { requirements, problems, warnings } = read(fleet, name, body);
   expect([requirements.routes, problems, warnings]).toEqual([routes, [], []]);
-  expect(factsOf(name, keptExcerpt(textOf(fleet, body))).routing.routes).toEqual(routes);
+  expect(factsOf(name, keptUnitFileExcerpt(textOf(fleet, body))).routing.routes).toEqual(routes);
 });
 
 test.each([
@@ -126,13 +126,13 @@ test.each([
   ['https://ca.test:14000/dir', 'https://ca.test:14000/dir'],
 ])('the proxy has Certificates=%s, also when it is kept', (value, certificates) => {
   const text = textOf(`${proxy};Certificates=${value}`);
-  for (const each of [text, keptExcerpt(text)])
+  for (const each of [text, keptUnitFileExcerpt(text)])
     expect(factsOf('proxy.service', each).routing.proxy).toEqual({ certificates });
 });
 
 test('a kept unit has all its routes, however long they are', () => {
   const long = `${`${'a'.repeat(55)}.`.repeat(3)}com/${'b'.repeat(199)} 80`;
-  const excerpt = keptExcerpt(
+  const excerpt = keptUnitFileExcerpt(
     textOf(`${manyRoutes(100).replaceAll('example.com', long)};Ports=80`),
   );
   expect(factsOf('a.service', excerpt).routing.routes).toHaveLength(100);
@@ -142,7 +142,7 @@ test('a route implies a check of its port', () => {
   const fleet = 'Ports=80 81;Route=a.test 81';
   const { check, replacement } = read(fleet).requirements;
   expect(check?.probe).toEqual({ type: 'tcp', port: 81, address: null });
-  expect([replacement.newerOption, lacksCheck(fileOf(fleet), 'a.service')]).toEqual([
+  expect([replacement.newerOption, lacksHealthCheck(fileOf(fleet), 'a.service')]).toEqual([
     undefined,
     false,
   ]);
@@ -165,7 +165,7 @@ test.each([
 
 test('of the words of Ports=, only auto counts for a restart', () => {
   const [fixed, auto] = [fileOf('Ports=80'), fileOf('Ports=auto')];
-  expect(runtimeHash(fixed)).toBe(hashUnitFile(parseUnitFile(service)));
+  expect(runtimeOptionsHash(fixed)).toBe(hashUnitFile(parseUnitFile(service)));
   expect(changedOptions(auto, fixed)).toMatchObject([{ name: 'Ports', needsRestart: true }]);
   expect(needsRestart(fixed, auto)).toBe(true);
   expect(needsRestart(auto, fileOf('Route=a.test;Ports=81 auto'))).toBe(false);
@@ -177,7 +177,7 @@ test.each([
   ['Network=host', ['--env=PORT']],
 ])('a container with %s gets %j', (line, args) => {
   const file = fileOf('Ports=auto', `${container}${line}\n`);
-  const input = generatorInput(file, 'web.service').get('web.container');
+  const input = quadletGeneratorInput(file, 'web.service').get('web.container');
   expect(input?.match(/(?<=^(?:PodmanArgs|PublishPort)=).*/gm)).toEqual(args);
   expect(checkUnitFile(file, 'web.service').problems).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { factsOf } from '../unit-facts/unit-facts.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
-import { onceMisuses } from './companions.ts';
+import { onceJobMisuses } from './companions.ts';
 
 test.each<[string, string, string[]]>([
   ['Type=oneshot', 'Once=yes', []],
@@ -31,7 +31,7 @@ test.each([
 ])('%s with %j misuses a job with Once=yes in %i ways', (name, text, count) => {
   const isOnce = (unit: string): true | null =>
     ['job.service', 'job@.service'].includes(unit) || null;
-  expect(onceMisuses(parseUnitFile(text), name, isOnce)).toHaveLength(count);
+  expect(onceJobMisuses(parseUnitFile(text), name, isOnce)).toHaveLength(count);
 });
 
 test('the content of a job stays the same in all versions, or an upgrade would repeat every job', () => {

@@ -27,7 +27,7 @@ export function endsWhenDone(file: UnitFile): boolean {
 }
 
 /** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
-export function mayEnd(file: UnitFile): boolean {
+export function mayEndNormally(file: UnitFile): boolean {
   return (
     endsWhenDone(file) ||
     parseSystemdBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false

@@ -2,7 +2,7 @@ import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import { containerRunMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import {
   isSystemdTrue,
@@ -89,6 +89,6 @@ export function localDataWarnings(
   const options = [...new Set(localDataMounts(file, name).map(({ option }) => option))];
   if (options.length === 0) return [];
   return [
-    `the data of ${some(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
+    `the data of ${shortList(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
   ];
 }

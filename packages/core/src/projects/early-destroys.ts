@@ -4,14 +4,19 @@ import type { Handover, HandoverStep, ProjectRevision } from '../model/project.t
 import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
-import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
-import { excessPhrase, groupSizes, handoversOf, stepBudget } from './handovers.ts';
+import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
+import {
+  describeBudgetExcess,
+  instanceCounter,
+  handoversOf,
+  handoverStepBudget,
+} from './handovers.ts';
 import type { HandoverStepBudget } from './handovers.ts';
-import { heirsOf } from './renamed-units.ts';
+import { renamedUnitsOf } from './renamed-units.ts';
 import type { RolloutScope } from './rollout-scope.ts';
-import { presentProgress, renamedUnitPreparation, unitProgress } from './unit-progress.ts';
+import { reportedUnitProgress, renamedUnitPreparation, unitProgress } from './unit-progress.ts';
 
 /** Which dropped units a rollout destroys before the new units are up. */
 interface EarlyDestroyPlan {
@@ -28,7 +33,7 @@ interface EarlyDestroyPlan {
  * unit needs, and instances that are down and would use up `MaxUnavailable=` forever.
  * @param unproven - the units of the rollout that have not been up for `MinReadySec=`
  */
-export function earlyEnds(
+export function planEarlyDestroys(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
   scope: RolloutScope,
@@ -85,7 +90,7 @@ class Decision implements EarlyDestroyPlan {
       const others = oldDown.filter((name) => !step.ends.includes(name) && !this.going.has(name));
       blocker ??=
         this.#unsetCredential(step) ??
-        excessPhrase(step, budget) ??
+        describeBudgetExcess(step, budget) ??
         budgetBlocker(budget, budget.cost === 0 ? down : [...down, ...others]);
       if (blocker !== null) break;
       this.#end(step.ends);
@@ -97,7 +102,7 @@ class Decision implements EarlyDestroyPlan {
   /** Decides whether to destroy a dropped unit early that is not part of a handover. */
   consider(unit: Unit): void {
     const { name } = unit;
-    const renamedUnits = heirsOf(this.#snapshot, name).filter((renamed) =>
+    const renamedUnits = renamedUnitsOf(this.#snapshot, name).filter((renamed) =>
       this.#revision.units.has(renamed),
     );
     if (renamedUnits.length > 0) this.#destroyIfReplaced(name, renamedUnits);
@@ -114,12 +119,12 @@ class Decision implements EarlyDestroyPlan {
     open: readonly HandoverStep[],
   ): { needRoom: string[]; down: string[]; failed: string | undefined } {
     const [snapshot, { units: wanted }] = [this.#snapshot, this.#revision];
-    const groups = new Set(steps.flatMap(({ starts }) => starts.map(groupNameOf)));
+    const groups = new Set(steps.flatMap(({ starts }) => starts.map(templateOrName)));
     // An unwritten unit waits for another unit, which may still fail, so it needs no room yet.
     const isMember = (name: string): boolean =>
-      groups.has(groupNameOf(name)) && !this.#unwritten.has(name);
+      groups.has(templateOrName(name)) && !this.#unwritten.has(name);
     const later = open.flatMap(({ starts }) => starts).filter(isMember);
-    const places = groupBy(later, groupNameOf);
+    const places = groupBy(later, templateOrName);
     const [isOpen, isLater] = [new Set(open), new Set(later)];
     const cleared = groupBy(
       steps.flatMap((step) =>
@@ -136,7 +141,7 @@ class Decision implements EarlyDestroyPlan {
       const state = unit && unitProgress(snapshot, unit).state;
       const freed = (cleared.get(name) ?? []).map(({ step }) => step);
       if (state === 'failed') failed = name;
-      if (unit !== undefined && storedFacts(snapshot, name, unit.hash).isGlobal) {
+      if (unit !== undefined && unitFactsIn(snapshot, name, unit.hash).isGlobal) {
         if (isLater.has(name)) found.needRoom.push(name);
         if (this.#isArriving(unit, freed)) found.down.unshift(name);
       } else if (state === 'waiting') {
@@ -144,7 +149,7 @@ class Decision implements EarlyDestroyPlan {
         if (isLater.has(name)) found.needRoom.push(name);
         else if (freed.length > 0 || (unit?.desiredState === 'launched' && !this.#serves(name)))
           found.down.unshift(name);
-      } else if (state === 'unplaced' && places.get(groupNameOf(name))?.pop() !== undefined) {
+      } else if (state === 'unplaced' && places.get(templateOrName(name))?.pop() !== undefined) {
         found.needRoom.push(name);
       } else if (this.#unproven.has(name)) found.down.unshift(name);
     }
@@ -169,7 +174,7 @@ class Decision implements EarlyDestroyPlan {
   #unsetCredential({ ends, starts }: HandoverStep): string | null {
     const { credentials, units } = this.#snapshot;
     const namedBy = (unit: string): readonly NamedCredential[] =>
-      storedFacts(this.#snapshot, unit, units.get(unit)?.hash ?? '').credentials;
+      unitFactsIn(this.#snapshot, unit, units.get(unit)?.hash ?? '').credentials;
     const inUse = new Set(ends.flatMap(namedBy).map(({ name }) => name));
     for (const unit of starts) {
       const unset = namedBy(unit).find(
@@ -198,11 +203,13 @@ class Decision implements EarlyDestroyPlan {
     const down = [...this.#toDestroy.keys()].filter(
       (other) =>
         other !== name &&
-        groupNameOf(other) === groupNameOf(name) &&
+        templateOrName(other) === templateOrName(name) &&
         (this.going.has(other) || this.#isDown(other)),
     );
     const blocker =
-      budget.cost === 0 ? null : (excessPhrase(step, budget) ?? budgetBlocker(budget, down));
+      budget.cost === 0
+        ? null
+        : (describeBudgetExcess(step, budget) ?? budgetBlocker(budget, down));
     if (blocker === null) this.going.add(name);
     else for (const renamed of step.starts) this.waiting.set(renamed, blocker);
   }
@@ -213,7 +220,7 @@ class Decision implements EarlyDestroyPlan {
     const [snapshot, template] = [this.#snapshot, templateOf(name) ?? ''];
     if (desiredState !== 'launched' || !this.#revision.units.has(template)) return false;
     if (movesUnderWay(snapshot.moves).some(({ units }) => units.includes(name))) return false;
-    const { state } = presentProgress(snapshot, unit);
+    const { state } = reportedUnitProgress(snapshot, unit);
     if (state !== 'failed' && state !== 'unplaced') return false;
     const copies = [...(snapshot.states.get(name)?.values() ?? [])];
     if (!copies.some(({ check }) => check?.status === 'failing')) return true;
@@ -228,8 +235,8 @@ class Decision implements EarlyDestroyPlan {
 
   #budgetOf(step: HandoverStep): HandoverStepBudget {
     const wanted = { units: this.#revision.units, files: this.#snapshot.files };
-    this.#sizeOf ??= groupSizes(this.#snapshot, wanted);
-    return stepBudget(this.#snapshot, wanted, step, this.#sizeOf);
+    this.#sizeOf ??= instanceCounter(this.#snapshot, wanted);
+    return handoverStepBudget(this.#snapshot, wanted, step, this.#sizeOf);
   }
 
   #end(names: readonly string[]): void {
@@ -243,7 +250,7 @@ class Decision implements EarlyDestroyPlan {
   #isDown(name: string): boolean {
     const unit = this.#toDestroy.get(name);
     if (unit?.desiredState !== 'launched' || this.#serves(name)) return false;
-    return presentProgress(this.#snapshot, unit).state !== 'done';
+    return reportedUnitProgress(this.#snapshot, unit).state !== 'done';
   }
 }
 

@@ -3,16 +3,16 @@ import type { Handover, HandoverStep, ProjectRevision } from '../model/project.t
 import { unitsThatMayBeDown } from '../options/availability.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf } from '../unit-file/unit-name.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
 
 /**
  * Splits the handover on one machine into as many steps as the smallest template has instances. Old
  * units are rounded up and new ones down, so that each step frees enough room.
  */
-export function splitStep(whole: HandoverStep): HandoverStep[] {
+export function splitHandoverStep(whole: HandoverStep): HandoverStep[] {
   const groupsIn = (names: readonly string[]): string[][] => [
-    ...groupBy(names.toSorted(), groupNameOf).values(),
+    ...groupBy(names.toSorted(), templateOrName).values(),
   ];
   const [ends, starts] = [groupsIn(whole.ends), groupsIn(whole.starts)];
   const count = Math.min(...[...ends, ...starts].map(({ length }) => length));
@@ -35,7 +35,7 @@ export function handoversOf({
 }: ProjectRevision): readonly Handover[] {
   if (handovers !== undefined || needRoom.length === 0) return handovers ?? [];
   const ends = [...dropped].filter(([, removal]) => removal === 'first').map(([name]) => name);
-  return [{ steps: splitStep({ ends, starts: needRoom }) }];
+  return [{ steps: splitHandoverStep({ ends, starts: needRoom }) }];
 }
 
 /** The downtime that a handover step causes, and what `MaxUnavailable=` allows. */
@@ -47,7 +47,7 @@ export interface HandoverStepBudget {
 }
 
 /** Computes a step's downtime budget. `wanted` has the units of the revision and their files. */
-export function stepBudget(
+export function handoverStepBudget(
   snapshot: Pick<ClusterSnapshot, 'states' | 'units' | 'files'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
   { ends, starts }: HandoverStep,
@@ -55,18 +55,18 @@ export function stepBudget(
 ): HandoverStepBudget {
   const serving = (name: string): unknown[] =>
     [...(snapshot.states.get(name)?.values() ?? [])].filter(isServing);
-  const groups = [...groupBy(ends, groupNameOf).values()];
+  const groups = [...groupBy(ends, templateOrName).values()];
   const cost = Math.max(0, ...groups.map((names) => names.flatMap(serving).length));
   const limits = starts.flatMap((name) => {
-    const unit = wanted.units.get(name) ?? wanted.units.get(groupNameOf(name));
-    const facts = storedFacts(wanted, name, unit?.hash ?? '');
+    const unit = wanted.units.get(name) ?? wanted.units.get(templateOrName(name));
+    const facts = unitFactsIn(wanted, name, unit?.hash ?? '');
     if (facts.isOneshot && starts.length > 1) return [];
     const { maxUnavailable } = facts.requirements.availability;
     return unitsThatMayBeDown(maxUnavailable, Math.max(cost, sizeOf(name)));
   });
   const allowed = Math.min(...limits);
   const mayEndAtOnce = (name: string): boolean => {
-    const facts = storedFacts(snapshot, name, snapshot.units.get(name)?.hash ?? '');
+    const facts = unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '');
     return unitsThatMayBeDown(facts.requirements.availability.maxUnavailable, cost) >= cost;
   };
   // An undo cannot edit the files that it restores, so the outgoing files may allow the step too.
@@ -75,25 +75,25 @@ export function stepBudget(
 }
 
 /** Returns a function that counts the instances of a template, or the copies of a global unit. */
-export function groupSizes(
+export function instanceCounter(
   { machines }: Pick<ClusterSnapshot, 'machines'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
 ): (unit: string) => number {
   const launched = [...wanted.units].filter(([, unit]) => unit.desiredState === 'launched');
-  const groups = groupBy(launched, ([name]) => groupNameOf(name));
+  const groups = groupBy(launched, ([name]) => templateOrName(name));
   return (unit) =>
-    storedFacts(wanted, unit, wanted.units.get(unit)?.hash ?? '').isGlobal
+    unitFactsIn(wanted, unit, wanted.units.get(unit)?.hash ?? '').isGlobal
       ? machines.size
-      : (groups.get(groupNameOf(unit))?.length ?? 1);
+      : (groups.get(templateOrName(unit))?.length ?? 1);
 }
 
 /** Explains why a step exceeds `MaxUnavailable=` on its own, so waiting cannot help, or null. */
-export function excessPhrase(
+export function describeBudgetExcess(
   { ends, starts }: HandoverStep,
   { cost, allowed }: HandoverStepBudget,
 ): string | null {
   if (cost <= allowed) return null;
-  const what = cost === 1 ? ends[0] : `${cost} copies of ${groupNameOf(ends[0] ?? '')} at once`;
-  const file = groupNameOf(starts[0] ?? '');
+  const what = cost === 1 ? ends[0] : `${cost} copies of ${templateOrName(ends[0] ?? '')} at once`;
+  const file = templateOrName(starts[0] ?? '');
   return `${starts[0]} can start only after the end of ${what}, which its MaxUnavailable= does not allow: write MaxUnavailable=${cost} into ${file}, stop ${ends[0]} first, or let the two run side by side`;
 }

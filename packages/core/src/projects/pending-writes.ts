@@ -5,7 +5,7 @@ import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
 /** A unit that a rollout still has to create or update in etcd. */
-export interface DueUnit {
+export interface DueUnitWrite {
   readonly name: string;
   /** The stored unit, or null if it does not exist yet. */
   readonly current: Unit | null;
@@ -13,8 +13,8 @@ export interface DueUnit {
   readonly desiredState: DesiredState;
 }
 
-export interface DueUnits {
-  readonly due: readonly DueUnit[];
+export interface DueUnitWrites {
+  readonly due: readonly DueUnitWrite[];
   /** The due units that must not be written, with the reason as a phrase to follow the name. */
   readonly blocked: ReadonlyMap<string, string>;
 }
@@ -26,20 +26,20 @@ type Progress = Omit<Project, 'done' | 'modRevision'>;
  * Finds the units that a rollout still has to write. It compares revisions, not contents, so that
  * each unit is written once under any leader, and later manual changes are not overwritten.
  */
-export function dueUnits(
+export function dueUnitWrites(
   records: Records,
   project: Progress,
   content: RevisionContent | ProjectRevision,
-): DueUnits {
+): DueUnitWrites {
   const unwritten = new Set(project.unwritten);
   const isAdopted = ({ name, createRevision }: Unit): boolean =>
     (project.written < project.revision || unwritten.has(name)) &&
     content.adopted.get(name) === createRevision;
   const isBehind = (unit: Unit, since: number): boolean =>
     unit.project?.name === project.name ? unit.project.revision < since : isAdopted(unit);
-  const due: DueUnit[] = [];
+  const due: DueUnitWrite[] = [];
   const blocked = new Map<string, string>();
-  const add = (unit: DueUnit): void => {
+  const add = (unit: DueUnitWrite): void => {
     const problem = storeProblem(records, unit);
     if (problem === null) due.push(unit);
     else blocked.set(unit.name, problem);
@@ -52,7 +52,7 @@ export function dueUnits(
     if (current === null ? isOwed : isBehind(current, since)) {
       add({ name, current, hash, desiredState });
     } else if (isOwed && current !== null && current.project?.name !== project.name) {
-      blocked.set(name, ownerPhrase(current));
+      blocked.set(name, describeUnitOwner(current));
     }
   }
   // Instances that the directory does not list get the template's file, and keep their state.
@@ -77,14 +77,14 @@ function isDestroyedAfter(
   );
 }
 
-function storeProblem({ files, corrupt }: Records, { name, hash }: DueUnit): string | null {
+function storeProblem({ files, corrupt }: Records, { name, hash }: DueUnitWrite): string | null {
   if (!files.has(hash)) return 'has a unit file that is missing in the store';
   const isCorrupt = corrupt.some(({ key }) => key.endsWith(`/unit/${name}`));
   return isCorrupt ? 'has a record in the store that does not parse' : null;
 }
 
 /** Describes the owner of a unit, as a phrase to follow its name. */
-export function ownerPhrase({ project, origin }: Unit): string {
+export function describeUnitOwner({ project, origin }: Unit): string {
   if (project !== undefined) return `belongs to project ${project.name}`;
   return `was submitted by ${origin.by}`;
 }

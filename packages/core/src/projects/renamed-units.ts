@@ -1,15 +1,15 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
-import type { HomeContent } from '../model/home.ts';
+import type { StickyHomeContent } from '../model/home.ts';
 import type { RevisionContent } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
-import type { DueUnit } from './pending-writes.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
+import type { DueUnitWrite } from './pending-writes.ts';
 
 /** The work that a rollout still has to do. */
 interface Work extends Pick<RevisionContent, 'units'> {
-  readonly due: readonly DueUnit[];
+  readonly due: readonly DueUnitWrite[];
   /** The unit file texts of `units`, by hash. */
   readonly files: ClusterSnapshot['files'];
   /** The units that the revision no longer wants, whether or not it destroys them. */
@@ -28,11 +28,11 @@ interface Predecessor {
  * unit. The function is pure, so a dry run and each step of the leader get the same result.
  * @returns the home of each renamed unit, or null if the revision wants its predecessor back
  */
-export function inheritedHomes(
+export function homesOfRenamedUnits(
   snapshot: ClusterSnapshot,
   change: Work,
-): ReadonlyMap<string, HomeContent | null> {
-  const homes = new Map<string, HomeContent | null>();
+): ReadonlyMap<string, StickyHomeContent | null> {
+  const homes = new Map<string, StickyHomeContent | null>();
   if (change.dropped.length === 0 && snapshot.homes.size === 0) return homes;
   const newcomers = newStickyUnits(snapshot, change);
   if (newcomers.size === 0) return homes;
@@ -44,14 +44,14 @@ export function inheritedHomes(
   // No two instances of a template may inherit the data of the same old unit.
   const taken = new Set<string>();
   const keyOf = (renamed: string, { unit }: Predecessor): string =>
-    `${groupNameOf(renamed)} ${unit.name}`;
+    `${templateOrName(renamed)} ${unit.name}`;
   for (const { name, namesake } of choices) if (namesake) taken.add(keyOf(name, namesake));
   for (const { name, candidates, namesake } of choices) {
     const chosen = namesake ?? candidates.find((each) => !taken.has(keyOf(name, each)));
     if (chosen !== undefined) {
       taken.add(keyOf(name, chosen));
       homes.set(name, homeFrom(snapshot, name, chosen, candidates));
-    } else if (predecessorsOf(snapshot, name).some((each) => change.units.has(each))) {
+    } else if (dataPredecessorsOf(snapshot, name).some((each) => change.units.has(each))) {
       homes.set(name, null);
     }
   }
@@ -59,7 +59,7 @@ export function inheritedHomes(
 }
 
 /** Returns the old units that have to stop before this unit may take over their data. */
-export function predecessorsOf(
+export function dataPredecessorsOf(
   { homes }: Pick<ClusterSnapshot, 'homes'>,
   name: string,
 ): readonly string[] {
@@ -67,7 +67,7 @@ export function predecessorsOf(
 }
 
 /** Returns the renamed units that wait to take over this unit's data. They may not exist yet. */
-export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
+export function renamedUnitsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
   return [...homes.values()]
     .filter((home) => home.inheritedFrom?.includes(name))
     .map(({ unit }) => unit);
@@ -77,12 +77,12 @@ export function heirsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string)
 function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, readonly string[]> {
   const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
   const waiting = [...snapshot.homes.keys()].filter(
-    (name) => predecessorsOf(snapshot, name).length > 0,
+    (name) => dataPredecessorsOf(snapshot, name).length > 0,
   );
   const found = new Map<string, readonly string[]>();
   for (const name of [...created, ...waiting].sort()) {
     const hash = change.units.get(name)?.hash;
-    const facts = hash === undefined ? null : storedFacts(change, name, hash);
+    const facts = hash === undefined ? null : unitFactsIn(change, name, hash);
     if (facts?.isSticky === true && !parseUnitName(name).isTemplate) found.set(name, facts.data);
   }
   return found;
@@ -93,8 +93,8 @@ function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | nul
   const { name, hash } = unit;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
   const machine = (snapshot.homes.get(name) ?? copies.find(isHolder))?.machine;
-  if (machine === undefined || storedFacts(snapshot, name, hash).isGlobal) return null;
-  const data = [unit, ...copies].flatMap((each) => storedFacts(snapshot, name, each.hash).data);
+  if (machine === undefined || unitFactsIn(snapshot, name, hash).isGlobal) return null;
+  const data = [unit, ...copies].flatMap((each) => unitFactsIn(snapshot, name, each.hash).data);
   return { unit, machine, data };
 }
 
@@ -116,10 +116,10 @@ function homeFrom(
   renamed: string,
   { unit, machine }: Predecessor,
   candidates: readonly Predecessor[],
-): HomeContent {
+): StickyHomeContent {
   const there = candidates.filter((each) => each.machine === machine).map(({ unit }) => unit.name);
   const ending = [renamed, ...there]
-    .flatMap((name) => predecessorsOf(snapshot, name))
+    .flatMap((name) => dataPredecessorsOf(snapshot, name))
     .filter((name) => name !== renamed && !snapshot.units.has(name));
   const { hostname } = snapshot.machines.get(machine) ?? snapshot.homes.get(unit.name) ?? {};
   const inheritedFrom = [...new Set([...there, ...ending])].sort();

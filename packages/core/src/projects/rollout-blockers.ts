@@ -1,13 +1,13 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ChangeFailure } from '../model/change.ts';
-import { failureText } from '../model/exit-status.ts';
+import { formatUnitFailure } from '../model/exit-status.ts';
 import type { Project, ProjectRevision, ProjectUnit } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { changeOf, failureOfFile, holdingFailure } from '../status/failed-change.ts';
+import { rollingChangeOf, changeFailureOfFile, blockingFailure } from '../status/failed-change.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 import { lastCompletedRevision } from './rollout-scope.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { unitProgress } from './unit-progress.ts';
@@ -37,7 +37,7 @@ type Entry = readonly [unit: string, blocker: RolloutBlocker];
  * A rollout skips units that were stopped or destroyed by hand, or that no agent has. This finds
  * those that block it nevertheless, because a failure that disappears is not a success.
  */
-export function owedRuns(
+export function findRolloutBlockers(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
@@ -62,7 +62,7 @@ export function owedRuns(
 
 /** At least one instance has to come up with each new file, or an undo could restore a bad one. */
 function untestedFiles({ snapshot, project, scope, known, written }: Context): Entry[] {
-  const keyOf = (name: string, hash: string): string => `${groupNameOf(name)} ${hash}`;
+  const keyOf = (name: string, hash: string): string => `${templateOrName(name)} ${hash}`;
   const tested = new Set(
     [...known]
       .filter(([, unit]) => unit.desiredState === 'launched' || unit.hasInstances === true)
@@ -105,7 +105,7 @@ function neededUnits({ snapshot, revision, scope, known, written }: Context): En
     const skipped = desiredState === 'launched' ? whySkipped(snapshot, name) : null;
     if (skipped === null) return [];
     const { why, remedy } = skipped;
-    const { isOneshot, order } = storedFacts(snapshot, name, hash);
+    const { isOneshot, order } = unitFactsIn(snapshot, name, hash);
     predecessors ??= namedInAfter(snapshot, revision);
     const isFirst = predecessors.has(name) || order.before.some((each) => revision.units.has(each));
     if (isOneshot && isFirst) return [[name, { reason: `${why}, and it has to end well first` }]];
@@ -126,14 +126,14 @@ function lateCrashes({ snapshot, revision, scope, known }: Context): Entry[] {
       (state) => state.crash !== undefined && state.hash === hash,
     );
     if (crashed?.crash === undefined || desiredState !== 'launched') return [];
-    const isNew = !known.has(groupNameOf(name)) && !revision.adopted.has(name);
-    if (!isNew || changeOf(snapshot, name) !== null) return [];
-    const { availability, check } = storedFacts(snapshot, name, hash).requirements;
+    const isNew = !known.has(templateOrName(name)) && !revision.adopted.has(name);
+    if (!isNew || rollingChangeOf(snapshot, name) !== null) return [];
+    const { availability, check } = unitFactsIn(snapshot, name, hash).requirements;
     const { upMs, result, exit = null, invocationId } = crashed.crash;
     if (upMs === 0 || upMs < availability.minReadyMs) return [];
     if (check === null && scope.toDestroy.length === 0) return [];
     const span = formatTimeSpan(Math.round(upMs / 1000) * 1000);
-    const reason = `${failureText(name, result, exit)} after ${span}; \`musterctl restart ${name}\` tries it again`;
+    const reason = `${formatUnitFailure(name, result, exit)} after ${span}; \`musterctl restart ${name}\` tries it again`;
     return [[name, { reason, failed: { machine: crashed.machine, invocationId } }] as const];
   });
 }
@@ -143,11 +143,11 @@ function storedFailures({ snapshot, scope, written }: Context): Entry[] {
   if (snapshot.changes.size === 0) return [];
   const launched = scope.changed.filter(({ desiredState }) => desiredState === 'launched');
   const failures = [
-    ...launched.map((unit) => holdingFailure(snapshot, unit)),
+    ...launched.map((unit) => blockingFailure(snapshot, unit)),
     ...written.map(([name, { hash }]) => {
-      const change = changeOf(snapshot, name);
+      const change = rollingChangeOf(snapshot, name);
       const isForced = snapshot.units.get(name)?.desiredState === 'launched';
-      return change === null || isForced ? null : failureOfFile(change, hash);
+      return change === null || isForced ? null : changeFailureOfFile(change, hash);
     }),
   ];
   return [...new Set(failures)].flatMap((failure) =>
@@ -186,6 +186,6 @@ function whySkipped(snapshot: ClusterSnapshot, name: string): SkipReason | null 
 
 function namedInAfter(snapshot: ClusterSnapshot, { units }: ProjectRevision): ReadonlySet<string> {
   return new Set(
-    [...units].flatMap(([name, { hash }]) => storedFacts(snapshot, name, hash).order.after),
+    [...units].flatMap(([name, { hash }]) => unitFactsIn(snapshot, name, hash).order.after),
   );
 }

@@ -1,17 +1,17 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { isPeer, readPeer } from '../options/machine-of.ts';
+import { matchesMachineOf, parseMachineOf } from '../options/machine-of.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { globMatches } from '../text/glob.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
-import type { DueUnit, DueUnits } from './pending-writes.ts';
-import { predecessorsOf } from './renamed-units.ts';
+import type { DueUnitWrite, DueUnitWrites } from './pending-writes.ts';
+import { dataPredecessorsOf } from './renamed-units.ts';
 import { lastCompletedRevision } from './rollout-scope.ts';
 
-interface Rollout extends DueUnits {
+interface Rollout extends DueUnitWrites {
   readonly project: Project;
   readonly revision: ProjectRevision;
   /** The units that this rollout has written, and that have not been up for `MinReadySec=` yet. */
@@ -24,7 +24,7 @@ interface Rollout extends DueUnits {
  * for each other as well.
  * @returns for each waiting unit, the unit that it waits for
  */
-export function heldUnits(
+export function unitsWaitingForOrder(
   snapshot: ClusterSnapshot,
   rollout: Rollout,
 ): ReadonlyMap<string, string> {
@@ -75,11 +75,11 @@ function holdRenamedInstances(
   held: Map<string, string>,
 ): void {
   const renamed = [...snapshot.homes.keys()].filter(
-    (name) => revision.units.has(name) && predecessorsOf(snapshot, name).length > 0,
+    (name) => revision.units.has(name) && dataPredecessorsOf(snapshot, name).length > 0,
   );
   const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));
   const replacers = (dropped.length === 0 ? [] : due).filter(({ name, hash }) =>
-    storedFacts(snapshot, name, hash).requirements.replaces.some((pattern) =>
+    unitFactsIn(snapshot, name, hash).requirements.replaces.some((pattern) =>
       dropped.some((other) => globMatches(pattern, other)),
     ),
   );
@@ -99,14 +99,14 @@ function holdRenamedInstances(
 
 /** Whether the `MachineOf=` in these facts matches `unit`. */
 function follows({ requirements }: UnitFacts, unit: string): boolean {
-  return requirements.machineOf.some((peer) => isPeer(readPeer(peer), unit));
+  return requirements.machineOf.some((peer) => matchesMachineOf(parseMachineOf(peer), unit));
 }
 
 /** Whether a unit waits for `After=`. A return to the last completed revision's file never does. */
 function hasToBeOrdered(
   { projectRevisions }: ClusterSnapshot,
   { project, revision }: Rollout,
-  unit: DueUnit,
+  unit: DueUnitWrite,
 ): boolean {
   const worked = projectRevisions
     .get(project.name)
@@ -127,13 +127,13 @@ function factsByName(
     .map(([name, { hash }]) => ({ name, hash }));
   const written = [...unproven].flatMap((name) => snapshot.units.get(name) ?? []);
   const all: Pick<Unit, 'name' | 'hash'>[] = [...listed, ...written, ...due];
-  return new Map(all.map((unit) => [unit.name, storedFacts(snapshot, unit.name, unit.hash)]));
+  return new Map(all.map((unit) => [unit.name, unitFactsIn(snapshot, unit.name, unit.hash)]));
 }
 
 /** Returns the units that `After=` and `Before=` order ahead of each changing unit. */
 function earlierUnits(
   facts: ReadonlyMap<string, UnitFacts>,
-  changing: ReadonlyMap<string, DueUnit>,
+  changing: ReadonlyMap<string, DueUnitWrite>,
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const earlier = new Map(
     [...changing.keys()].map((name) => [name, new Set(facts.get(name)?.order.after)]),

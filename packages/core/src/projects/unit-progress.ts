@@ -2,16 +2,16 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { waitsForTurn } from '../model/change.ts';
-import { failedRunPhrase, isJobDone } from '../model/job-run.ts';
-import { hasCountersOf } from '../model/restart-counters.ts';
+import { describeFailedJobRun, isJobDone } from '../model/job-run.ts';
+import { hasCurrentCounters } from '../model/restart-counters.ts';
 import type { Unit } from '../model/unit.ts';
-import { downloadPhrase, drainingSubState } from '../model/unit-state.ts';
+import { describeDownload, drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { outcomeOf } from '../status/condition.ts';
-import { holdingFailure } from '../status/failed-change.ts';
-import { failedChangePhrase } from '../status/failure-phrases.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { predecessorsOf } from './renamed-units.ts';
+import { blockingFailure } from '../status/failed-change.ts';
+import { describeFailedOutcome } from '../status/failure-phrases.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { dataPredecessorsOf } from './renamed-units.ts';
 
 /** How far the machines are in bringing a unit to its desired state. */
 interface UnitProgress {
@@ -27,9 +27,9 @@ interface UnitProgress {
 
 /** Returns a unit's progress. A stored failure of a launched unit counts even if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
-  const failure = unit.desiredState === 'launched' ? holdingFailure(snapshot, unit) : null;
+  const failure = unit.desiredState === 'launched' ? blockingFailure(snapshot, unit) : null;
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
-  if (failure === null || copy == null) return presentProgress(snapshot, unit);
+  if (failure === null || copy == null) return reportedUnitProgress(snapshot, unit);
   // The leader clears this failure once the copy is up again, which may take as long as a boot.
   if (
     failure.code === 'vanished' &&
@@ -37,7 +37,7 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
     hasAgent(snapshot, copy.machine)
   ) {
     const isBack = snapshot.assignments.get(unit.name)?.get(copy.machine)?.hash === failure.hash;
-    if (isBack && presentProgress(snapshot, unit).state !== 'failed')
+    if (isBack && reportedUnitProgress(snapshot, unit).state !== 'failed')
       return progress('changing', [copy.machine], 'its machine is back, and it has to stay up');
   }
   const reason = copy === failure ? failure.reason : `it was rolled back after ${failure.unit}`;
@@ -45,9 +45,9 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
 }
 
 /** Like `unitProgress`, but ignores stored failures and uses only the machines' current reports. */
-export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
+export function reportedUnitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
-  if (predecessorsOf(snapshot, unit.name).length > 0)
+  if (dataPredecessorsOf(snapshot, unit.name).length > 0)
     return renamedUnitPreparation(snapshot, unit) ?? progress('unplaced', []);
   const stored = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   const copies = stored.filter(({ machine }) => hasAgent(snapshot, machine));
@@ -61,7 +61,7 @@ export function presentProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProg
     if (ended !== null) return ended;
     const absent = stored.map(({ machine }) => machine).sort();
     if (absent.length > 0) return progress('skipped', absent, 'its machine is absent or away');
-    if (storedFacts(snapshot, unit.name, unit.hash).isGlobal)
+    if (unitFactsIn(snapshot, unit.name, unit.hash).isGlobal)
       return progress('skipped', [], 'no machine has it');
     return progress('unplaced', []);
   }
@@ -79,7 +79,7 @@ export function renamedUnitPreparation(snapshot: ClusterSnapshot, unit: Unit): U
   const copy = snapshot.assignments.get(unit.name)?.get(home);
   if (copy === undefined || !hasAgent(snapshot, home)) return progress('unplaced', []);
   const state = snapshot.states.get(unit.name)?.get(home);
-  const download = downloadPhrase(state);
+  const download = describeDownload(state);
   if (download !== null) return progress('changing', [home], download);
   const isCurrent =
     copy.role === 'successor' &&
@@ -91,17 +91,21 @@ export function renamedUnitPreparation(snapshot: ClusterSnapshot, unit: Unit): U
 }
 
 /** Returns the progress of a copy with its assigned file, which may be a rolled-back one. */
-export function assignedProgress(snapshot: ClusterSnapshot, copy: Assignment): UnitProgress {
+export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment): UnitProgress {
   const here = [copy.machine];
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
-  const isAtWork = downloadPhrase(state) !== null || state?.subState === drainingSubState;
+  const isAtWork = describeDownload(state) !== null || state?.subState === drainingSubState;
   if (isAtWork || !isAnswer(snapshot, state, copy))
     return progress('changing', here, workPhrase(state));
-  const facts = storedFacts(snapshot, copy.unit, copy.hash);
+  const facts = unitFactsIn(snapshot, copy.unit, copy.hash);
   const outcome = outcomeOf(state, copy, facts);
   if (outcome === 'done') return progress('done', here);
   if (outcome === 'failed')
-    return progress('failed', here, failedChangePhrase(state, facts.requirements.check?.startMs));
+    return progress(
+      'failed',
+      here,
+      describeFailedOutcome(state, facts.requirements.check?.startMs),
+    );
   const isLaunched = copy.desiredState === 'launched';
   const { status, fault } = state.check ?? {};
   const why = fault === undefined ? '' : ` (${fault.question}: ${fault.answer})`;
@@ -129,7 +133,7 @@ function progressOfRun(unit: Unit, stored: readonly Assignment[]): UnitProgress 
   if (run == null || run.rerun < (unit.rerun ?? 0)) return null;
   const here = [run.machine];
   if (isJobDone(run.outcome)) return progress('done', here);
-  if (run.outcome !== 'open') return progress('failed', here, failedRunPhrase(unit.name, run));
+  if (run.outcome !== 'open') return progress('failed', here, describeFailedJobRun(unit.name, run));
   return progress('changing', here, 'its machine has not reported the end of its run');
 }
 
@@ -160,8 +164,8 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
     copy.incarnation === unit.createRevision &&
     (keepsFile || copy.hash === unit.hash) &&
     copy.desiredState === unit.desiredState &&
-    hasCountersOf(unit, copy);
-  if (isAssigned) return assignedProgress(snapshot, copy);
+    hasCurrentCounters(unit, copy);
+  if (isAssigned) return assignmentProgress(snapshot, copy);
   return progress('changing', here, workPhrase(snapshot.states.get(unit.name)?.get(copy.machine)));
 }
 
@@ -169,7 +173,7 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 function workPhrase(state: UnitState | undefined): string {
   const isDraining = state?.subState === drainingSubState;
   return (
-    downloadPhrase(state) ?? (isDraining ? 'its clients are leaving' : 'its machine is at work')
+    describeDownload(state) ?? (isDraining ? 'its clients are leaving' : 'its machine is at work')
   );
 }
 

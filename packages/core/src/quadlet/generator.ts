@@ -2,28 +2,33 @@ import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { rewriteAutoPortPublish } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
-import { followQuadletRefs, lastOptionUnquoted, quadletTypeIn, splitFiles } from './stored-text.ts';
+import {
+  followQuadletRefs,
+  lastOptionUnquoted,
+  quadletTypeIn,
+  splitEmbedded,
+} from './stored-text.ts';
 
 /** Returns the possible paths of podman's generator. As in systemd, the first existing one wins. */
-export function generatorPaths(manager: 'system' | 'user'): string[] {
+export function quadletGeneratorPaths(manager: 'system' | 'user'): string[] {
   return ['/run', '/etc', '/usr/local/lib', '/usr/lib'].map(
     (root) => `${root}/systemd/${manager}-generators/podman-${manager}-generator`,
   );
 }
 
 /** Returns the generator's input files by name. The map is empty unless the unit is a Quadlet. */
-export function generatorInput(file: UnitFile, unit: string): Map<string, string> {
+export function quadletGeneratorInput(file: UnitFile, unit: string): Map<string, string> {
   const type = quadletTypeIn(file);
   const ownName = type === null ? null : quadletFileName(unit, type);
   if (ownName === null) return new Map();
-  const { own, embedded } = splitFiles(file);
+  const { own, embedded } = splitEmbedded(file);
   const files = followQuadletRefs(own, (name) => embedded.get(name));
   files.set(ownName, {
     options: [...rewriteAutoPortPublish(own), ...addedOptions(own), ...instanceName(own, unit)],
   });
   return new Map(
     [...files].flatMap(([name, each]) =>
-      each === undefined ? [] : [[name, withServiceNames(serializeUnitFile(each))] as const],
+      each === undefined ? [] : [[name, replaceQuadletNames(serializeUnitFile(each))] as const],
     ),
   );
 }
@@ -57,7 +62,7 @@ function addedOptions(file: UnitFile): UnitOption[] {
  * Rewrites `After=db.container` as `After=db.service`. The generator cannot do that, because it
  * does not get the files of other units.
  */
-export function withServiceNames(text: string): string {
+export function replaceQuadletNames(text: string): string {
   return text.replace(
     /^((?:After|Before|Requires|Requisite|Wants|BindsTo|PartOf|Upholds|Conflicts|OnFailure|OnSuccess|Propagates(?:Stop|Reload)To|(?:Stop|Reload)PropagatedFrom)=)((?:\\\n|.)*)/gm,
     (_, option: string, names: string) =>
@@ -69,7 +74,7 @@ export function withServiceNames(text: string): string {
  * Extracts the generator's error message for the first file that it refused, or returns null.
  * @param directory - the input directory, which is removed from the message
  */
-export function generatorRefusal(errorOutput: string, directory: string): string | null {
+export function quadletGeneratorError(errorOutput: string, directory: string): string | null {
   const line = errorOutput
     .split('\n')
     .map((each) => each.replace(/^quadlet-generator\[\d+\]: /, '').trim())

@@ -5,7 +5,7 @@ import {
   followQuadletRefs,
   isPodmanTrue,
   quadletTypeIn,
-  splitFiles,
+  splitEmbedded,
   unquote,
 } from './stored-text.ts';
 
@@ -52,7 +52,7 @@ export function neededImages(
   if (lastOption(file, 'Service', 'User') !== null) return [];
   const expand = (text: string): string =>
     text.replace(/%./g, (each) => specifiers[each] ?? expandSpecifiers(each, unit));
-  const { own, embedded } = splitFiles(file);
+  const { own, embedded } = splitEmbedded(file);
   const ownImage = readImage(own, expand);
   // An embedded pod or container is a unit of its own, which pulls its own images.
   const named = followQuadletRefs(own, (name) =>

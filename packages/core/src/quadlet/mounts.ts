@@ -1,7 +1,7 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { splitArguments } from './images.ts';
-import { isPodmanTrue, lastOptionUnquoted, splitFiles, unquote } from './stored-text.ts';
+import { isPodmanTrue, lastOptionUnquoted, splitEmbedded, unquote } from './stored-text.ts';
 
 /** A host path or volume that a container writes to, and that outlasts the container. */
 export interface WritableMount {
@@ -19,7 +19,7 @@ const notLocal = /^(?:tmpfs|ramfs|nfs4?|cifs|smb3|ceph|glusterfs)$/;
  * removes them with the container. The volumes of a pod belong to the pod's own unit.
  */
 export function quadletMounts(file: UnitFile): WritableMount[] {
-  const { own, embedded } = splitFiles(file);
+  const { own, embedded } = splitEmbedded(file);
   const values = (option: string): string[] =>
     ['Container', 'Pod'].flatMap((section) => optionValues(own, section, option));
   const mounts = [

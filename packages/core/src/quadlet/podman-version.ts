@@ -1,7 +1,7 @@
 import type { UnitFile } from '../unit-file/parser.ts';
-import { followQuadletRefs, quadletTypeIn, splitFiles } from './stored-text.ts';
+import { followQuadletRefs, quadletTypeIn, splitEmbedded } from './stored-text.ts';
 
-export const noQuadlet = 'has no Quadlet (podman 4.4 or later)';
+export const noQuadletReason = 'has no Quadlet (podman 4.4 or later)';
 
 /** The first podman version for each file type that was added to Quadlet later, newest first. */
 const laterTypes = [
@@ -21,7 +21,7 @@ export interface PodmanRequirements {
 
 /** Returns the newest type among a Quadlet file and the files that it names. */
 export function newestQuadletTypeUsed(file: UnitFile): LaterQuadletType | undefined {
-  const { own, embedded } = splitFiles(file);
+  const { own, embedded } = splitEmbedded(file);
   const names = [...followQuadletRefs(own, (name) => embedded.get(name)).keys()];
   return laterTypes.find(
     ({ type }) => quadletTypeIn(file) === type || names.some((name) => name.endsWith(`.${type}`)),
@@ -37,7 +37,7 @@ export function podmanMismatch(
   podman: string | undefined,
 ): string | null {
   if (!needs.needsQuadlet) return null;
-  if (podman === undefined) return noQuadlet;
+  if (podman === undefined) return noQuadletReason;
   const first = laterTypes.find(({ type }) => type === needs.laterQuadletType);
   const version = /^(\d+)\.(\d+)/.exec(podman);
   if (first === undefined || version === null) return null;

@@ -3,7 +3,7 @@ import { describePort } from '../options/ports.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import { endsWhenDone } from '../options/service-type.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { generatorInput, withServiceNames } from './generator.ts';
+import { quadletGeneratorInput, replaceQuadletNames } from './generator.ts';
 import { neededImages } from './images.ts';
 import { podmanMismatch } from './podman-version.ts';
 
@@ -90,7 +90,7 @@ test('the generator gets the named files, and none whose name is a path', () => 
   const file = web(
     'Network=a.network\nNetwork=../b.network\n[Unit]\nAfter=db.container\n[X-File a.network Network]\nLabel=\n[X-File ../b.network Network]\nLabel=',
   );
-  expect(Object.fromEntries(generatorInput(file, 'web@1.service'))).toEqual({
+  expect(Object.fromEntries(quadletGeneratorInput(file, 'web@1.service'))).toEqual({
     'a.network': '[Network]\nLabel=\n',
     'web@1.container': expect.stringMatching(/\[Unit\]\nAfter=db.service\n$/),
   });
@@ -133,14 +133,14 @@ test.each([
   ['web@a\\x2db', '', null],
   ['web', '', null],
 ])('the container of %s with %j is named by %j', (stem, more, lines) => {
-  const text = generatorInput(web(more), `${stem}.service`).get(`${stem}.container`);
+  const text = quadletGeneratorInput(web(more), `${stem}.service`).get(`${stem}.container`);
   expect(text?.match(/^ContainerName=.*/gm)).toEqual(lines);
 });
 
 test.each(['PropagatesStopTo', 'StopPropagatedFrom', 'PropagatesReloadTo', 'ReloadPropagatedFrom'])(
   '%s= may name a Quadlet file',
   (option) => {
-    expect(withServiceNames(`${option}=db.container a.pod\n`)).toBe(
+    expect(replaceQuadletNames(`${option}=db.container a.pod\n`)).toBe(
       `${option}=db.service a-pod.service\n`,
     );
   },

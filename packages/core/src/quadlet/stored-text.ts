@@ -13,7 +13,7 @@ import type { QuadletType, QuadletUnitType } from './file-names.ts';
  * A Quadlet file is stored as the content of its service. The files that it names are embedded in
  * the same text, each of their sections as `[X-File data.volume Volume]`.
  */
-export const embeddedPrefix = 'X-File ';
+export const embeddedSectionPrefix = 'X-File ';
 
 /** Whether a unit file may be a Quadlet file. This quick test avoids parsing it. */
 export function mayBeQuadlet(text: string): boolean {
@@ -37,7 +37,7 @@ export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
 }
 
 /** Returns an option without effect. It keeps an empty section in the normalised text. */
-export function placeholderOption(type: QuadletType): UnitOption {
+export function quadletPlaceholderOption(type: QuadletType): UnitOption {
   const name = type === 'volume' || type === 'network' ? 'Label' : 'PodmanArgs';
   return { section: quadletSections[type], name, value: '' };
 }
@@ -89,18 +89,18 @@ export function unquote(value: string): string {
 }
 
 /** Returns the units whose pod or network the container joins. */
-export function joinedUnits(file: UnitFile): string[] {
+export function joinedPodAndNetworkUnits(file: UnitFile): string[] {
   return referencedQuadlets(file)
     .filter((name) => quadletTypeOf(name) !== 'image')
     .flatMap((name) => quadletUnitName(name) ?? []);
 }
 
 /** Returns the file as it was written, and the embedded files by their names. */
-export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
+export function splitEmbedded(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
   const own: UnitOption[] = [];
   const embedded = new Map<string, { options: UnitOption[] }>();
   for (const option of file.options) {
-    if (!option.section.startsWith(embeddedPrefix)) {
+    if (!option.section.startsWith(embeddedSectionPrefix)) {
       own.push(option);
       continue;
     }
@@ -134,17 +134,18 @@ export function followQuadletRefs<T extends UnitFile>(
  * Returns the options to append to a file for the files that it names and does not contain yet.
  * @param read - returns undefined for a missing file; `checkUnitFile` then refuses the unit
  */
-export function embeddedOptions<T extends UnitOption>(
+export function optionsToEmbed<T extends UnitOption>(
   file: UnitFile,
   read: (name: string) => { readonly options: readonly T[] } | undefined,
 ): T[] {
-  const { embedded } = splitFiles(file);
+  const { embedded } = splitEmbedded(file);
   return [
     ...followQuadletRefs(file, (name) => (embedded.has(name) ? undefined : read(name))),
   ].flatMap(([name, named]) =>
-    (named?.options ?? [])
-      .filter(isEmbedded)
-      .map((option) => ({ ...option, section: `${embeddedPrefix}${name} ${option.section}` })),
+    (named?.options ?? []).filter(isEmbedded).map((option) => ({
+      ...option,
+      section: `${embeddedSectionPrefix}${name} ${option.section}`,
+    })),
   );
 }
 

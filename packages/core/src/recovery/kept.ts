@@ -1,24 +1,24 @@
 import type { Origin, Revision } from '../model/unit.ts';
-import type { Kept, UnitState } from '../model/unit-state.ts';
-import { optionValues, parseIfValid, serializeUnitFile } from '../unit-file/parser.ts';
+import type { KeptUnitInfo, UnitState } from '../model/unit-state.ts';
+import { optionValues, tryParseUnitFile, serializeUnitFile } from '../unit-file/parser.ts';
 
 /**
  * The permission for one machine to stop keeping a unit, stored under `release/<machine>/<unit>`.
  * The agent then carries out its assignment, or stops the unit if there is none. The leader removes
  * the record when the unit is no longer kept there.
  */
-export interface Release {
+export interface KeptCopyRelease {
   readonly unit: string;
   readonly machine: string;
   readonly origin: Origin;
-  /** A record no newer than `Kept.acceptedAt` comes from the backup, and is ignored. */
+  /** A record no newer than `KeptUnitInfo.acceptedAt` comes from the backup, and is ignored. */
   readonly modRevision: Revision;
 }
 
-export type ReleaseWrite = Omit<Release, 'modRevision'>;
+export type KeptReleaseWrite = Omit<KeptCopyRelease, 'modRevision'>;
 
 /** The state of a copy that its machine keeps from before a restore. */
-export type KeptCopy = UnitState & { readonly kept: Kept };
+export type KeptCopy = UnitState & { readonly kept: KeptUnitInfo };
 
 /** The unit file of a unit that this machine keeps from before a restore. */
 export interface KeptFile {
@@ -44,9 +44,9 @@ const maxExcerptLength = 2_000;
 /** This is enough for as many routes as a unit can have, each with the longest host and path. */
 const maxLengthWithRoutes = 45_000;
 
-/** Extracts from a unit file the options that a kept unit reports as `Kept.excerpt`. */
-export function keptExcerpt(text: string): string | undefined {
-  const file = parseIfValid(text) ?? { options: [] };
+/** Extracts from a unit file the options that a kept unit reports as `KeptUnitInfo.excerpt`. */
+export function keptUnitFileExcerpt(text: string): string | undefined {
+  const file = tryParseUnitFile(text) ?? { options: [] };
   const routes = optionValues(file, 'X-Fleet', 'Route');
   const isRouted = routes.length > 0 || optionValues(file, 'X-Fleet', 'Proxy').length > 0;
   const options = file.options.filter(

@@ -1,16 +1,19 @@
-import { judgeNotice } from './notice.ts';
-import type { Follower, Notice, NoticeOutcome } from './notice.ts';
+import { evaluateRestoreNotice } from './notice.ts';
+import type { RestoreNoticeRecipient, RestoreNotice, RestoreNoticeOutcome } from './notice.ts';
 
 const first = { id: 'first', firstRevision: 1000, server: 'a', isForced: false };
 const second = { id: 'second', firstRevision: 2000, server: 'b', isForced: false };
 
-function noticeOf(restore: Notice['restore'], changes: Partial<Notice> = {}): Notice {
+function noticeOf(
+  restore: RestoreNotice['restore'],
+  changes: Partial<RestoreNotice> = {},
+): RestoreNotice {
   const revision = (restore?.firstRevision ?? 50) + 10;
   const common = { cluster: 'c', isHeld: restore !== null, servers: ['10.0.0.9'] };
   return { ...common, restore, revision, at: revision, ...changes };
 }
 
-const worker: Follower = {
+const worker: RestoreNoticeRecipient = {
   role: 'worker',
   store: 'lost',
   cluster: 'c',
@@ -20,11 +23,11 @@ const worker: Follower = {
   left: null,
 };
 const forced = noticeOf({ ...first, isForced: true });
-const inHold: Partial<Follower> = { restore: second, notice: noticeOf(second) };
-const steppedDown: Partial<Follower> = { role: 'server', notice: noticeOf(second) };
+const inHold: Partial<RestoreNoticeRecipient> = { restore: second, notice: noticeOf(second) };
+const steppedDown: Partial<RestoreNoticeRecipient> = { role: 'server', notice: noticeOf(second) };
 const firstAgain = noticeOf(first, { at: 3000 });
 
-test.each<[string, Partial<Follower>, Notice, NoticeOutcome]>([
+test.each<[string, Partial<RestoreNoticeRecipient>, RestoreNotice, RestoreNoticeOutcome]>([
   ['a worker without a store', {}, noticeOf(first), 'follow'],
   ['a server without a store', { role: 'server' }, noticeOf(first), 'step-down'],
   ['a worker whose store works', { store: 'works' }, noticeOf(first), 'two-clusters'],
@@ -77,5 +80,5 @@ test.each<[string, Partial<Follower>, Notice, NoticeOutcome]>([
   ],
   ['a notice to hand on', { store: 'works', revision: 70 }, noticeOf(null), 'update'],
 ])('%s', (_, machine, notice, outcome) => {
-  expect(judgeNotice(notice, { ...worker, ...machine })).toBe(outcome);
+  expect(evaluateRestoreNotice(notice, { ...worker, ...machine })).toBe(outcome);
 });

@@ -3,14 +3,14 @@ import type { Restore } from './restore.ts';
 import type { ServerHealth } from './server-health.ts';
 
 /** Identifies a restore, and with it the etcd that the restore created for the cluster. */
-export type RestoreMark = Pick<Restore, 'id' | 'firstRevision'>;
+export type RestoreIdentity = Pick<Restore, 'id' | 'firstRevision'>;
 
 /** Tells a machine where its cluster's servers are, after a restore or a change of address. */
-export interface Notice {
+export interface RestoreNotice {
   /** The id of the cluster, which a restore keeps. */
   readonly cluster: string;
   /** Null if muster has never restored this cluster. */
-  readonly restore: (RestoreMark & Pick<Restore, 'server' | 'isForced'>) | null;
+  readonly restore: (RestoreIdentity & Pick<Restore, 'server' | 'isForced'>) | null;
   readonly isHeld: boolean;
   /** The IP addresses of the servers. */
   readonly servers: readonly string[];
@@ -20,8 +20,8 @@ export interface Notice {
   readonly at: number;
 }
 
-/** A `Notice` as JSON, and the signature of the API's CA in base64. */
-export interface SignedNotice {
+/** A `RestoreNotice` as JSON, and the signature of the API's CA in base64. */
+export interface SignedRestoreNotice {
   readonly text: string;
   readonly signature: string;
 }
@@ -37,9 +37,9 @@ export interface StoreReport {
   /** The cluster id, or null if the machine has never read from etcd. */
   readonly cluster: string | null;
   /** The restore that created the etcd which the machine trusts, or null if there was none. */
-  readonly restore: RestoreMark | null;
+  readonly restore: RestoreIdentity | null;
   /** The newest notice that the machine has followed. */
-  readonly notice: SignedNotice | null;
+  readonly notice: SignedRestoreNotice | null;
   /** The highest revision that the machine has acted on, not counting those seen during a hold. */
   readonly revision: Revision;
   readonly isStoreWorking: boolean;
@@ -50,11 +50,11 @@ export interface StoreReport {
   /** The server's health report, or null on a worker. */
   readonly health: ServerHealth | null;
   /** The log position of the local etcd member. Null if there is none, or it does not respond. */
-  readonly data: MemberData | null;
+  readonly data: EtcdLogPosition | null;
 }
 
 /** The log position of an etcd member. Within one etcd, a higher `raftIndex` means newer data. */
-export interface MemberData {
+export interface EtcdLogPosition {
   readonly revision: Revision;
   readonly raftTerm: number;
   readonly raftIndex: number;
@@ -71,7 +71,7 @@ export interface MemberData {
  * - `two-clusters`: the machine's own etcd still works.
  * - `ahead`: the machine has acted on a higher revision than that of the restore.
  */
-export const noticeOutcomes = [
+export const restoreNoticeOutcomes = [
   'follow',
   'step-down',
   'update',
@@ -80,31 +80,37 @@ export const noticeOutcomes = [
   'two-clusters',
   'ahead',
 ] as const;
-export type NoticeOutcome = (typeof noticeOutcomes)[number];
+export type RestoreNoticeOutcome = (typeof restoreNoticeOutcomes)[number];
 
 /** What a machine knows about itself when it receives a restore notice. */
-export interface Follower extends Pick<StoreReport, 'cluster' | 'restore' | 'revision'> {
+export interface RestoreNoticeRecipient extends Pick<
+  StoreReport,
+  'cluster' | 'restore' | 'revision'
+> {
   readonly role: 'server' | 'worker';
   readonly store: StoreState;
   /** The newest notice that the machine has followed. */
-  readonly notice: Notice | null;
+  readonly notice: RestoreNotice | null;
   /** A restore that the machine had followed before an operator moved it to another etcd. */
-  readonly left: RestoreMark | null;
+  readonly left: RestoreIdentity | null;
 }
 
-export function isSameStore(a: RestoreMark | null, b: RestoreMark | null): boolean {
+export function isSameRestore(a: RestoreIdentity | null, b: RestoreIdentity | null): boolean {
   return a?.id === b?.id;
 }
 
 /** Decides what a machine does with a restore notice whose signature has been verified. */
-export function judgeNotice(notice: Notice, machine: Follower): NoticeOutcome {
+export function evaluateRestoreNotice(
+  notice: RestoreNotice,
+  machine: RestoreNoticeRecipient,
+): RestoreNoticeOutcome {
   const { restore } = notice;
   const { store, notice: followed } = machine;
   // A machine that has never read a store will trust the first one that answers.
   if (machine.cluster !== notice.cluster) return 'outdated';
   // A server that has stepped down still has its old etcd, so the notice it followed counts.
   const own = followed?.restore ?? machine.restore;
-  if (isSameStore(restore, own)) {
+  if (isSameRestore(restore, own)) {
     // A machine whose etcd works only saves the notice, to pass it on to other machines.
     const seen = Math.max(followed?.revision ?? 0, store === 'works' ? 0 : machine.revision);
     return notice.revision > seen ? 'update' : 'outdated';
@@ -120,7 +126,7 @@ export function judgeNotice(notice: Notice, machine: Follower): NoticeOutcome {
   // issues new notices, which distinguishes it from one that is long gone.
   const isOpen = followed !== null && followed.isHeld && followed.restore?.isForced !== true;
   const outlives = isOpen && notice.at > followed.at;
-  const servesLater = machine.role === 'server' && isSameStore(machine.restore, own);
+  const servesLater = machine.role === 'server' && isSameRestore(machine.restore, own);
   if (!isLater && (!outlives || servesLater)) return 'outdated';
   return machine.role === 'worker' ? 'follow' : 'step-down';
 }

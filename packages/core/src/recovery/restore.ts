@@ -9,11 +9,11 @@ import { MusterError } from '../runtime/errors.ts';
  *   moved the assignments to where the units run.
  * - `over`: the cluster works as usual.
  */
-export const holdStates = ['held', 'accepted', 'over'] as const;
-export type HoldState = (typeof holdStates)[number];
+export const restoreHoldStates = ['held', 'accepted', 'over'] as const;
+export type RestoreHoldState = (typeof restoreHoldStates)[number];
 
 /** A machine of the cluster at the time of the backup. */
-export interface KnownMachine {
+export interface MachineInBackup {
   readonly id: string;
   readonly hostname: string;
   readonly role: MachineRole;
@@ -38,10 +38,10 @@ export interface Restore {
   /** The machine that was made the only server. */
   readonly server: string;
   /** The other machines in the backup. The leader sends them restore notices until they return. */
-  readonly machines: readonly KnownMachine[];
+  readonly machines: readonly MachineInBackup[];
   /** The operator used `--force`, so machines switch to the restored etcd even if theirs works. */
   readonly isForced: boolean;
-  readonly hold: HoldState;
+  readonly hold: RestoreHoldState;
   /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;
   /** The machines that had not returned when the hold ended. Absent until it ends. */
@@ -50,14 +50,14 @@ export interface Restore {
 }
 
 /** Whether no unit may be placed, started or stopped because of a restore. */
-export function isHeld(restore: Restore | null): boolean {
+export function isRestorePending(restore: Restore | null): boolean {
   return restore !== null && restore.hold !== 'over';
 }
 
 /** Whether the write with this etcd revision was made during the hold after the restore. */
 export function wasWrittenDuringHold(restore: Restore | null, revision: number): boolean {
   if (restore === null || revision <= restore.firstRevision) return false;
-  return isHeld(restore) || revision < restore.modRevision;
+  return isRestorePending(restore) || revision < restore.modRevision;
 }
 
 /** A change of units was refused during the hold after a restore. Nothing was written. */
@@ -72,4 +72,4 @@ export class RestoreHeldError extends MusterError {
 }
 
 /** The note that is shown next to each copy that is kept after a restore. */
-export const keptNote = 'kept since the restore, without failover: see musterctl accept';
+export const keptCopyNote = 'kept since the restore, without failover: see musterctl accept';

@@ -4,21 +4,21 @@ import type { Revision } from '../model/unit.ts';
  * A server's health report, stored under `roster/health/<machine>` on a lease. Sizes are rewritten
  * only when they have changed by a tenth. Times are in ms since the epoch.
  */
-export interface ServerHealth extends ReportedHealth {
+export interface ServerHealth extends ServerHealthExtras {
   readonly machine: string;
   readonly hostname: string;
   readonly address: string;
   /** The version of the server's musterd. */
   readonly version: string;
   /** Null if the server's etcd member does not respond, or the server runs none. */
-  readonly member: MemberHealth | null;
+  readonly member: EtcdMemberHealth | null;
   /** The free space on the file system of the state directory. Null if it is not known. */
   readonly freeBytes: number | null;
   /** When the first of the server's certificates expires, or null if that is unknown. */
   readonly certificateExpiresAt: number | null;
 }
 
-export interface MemberHealth {
+export interface EtcdMemberHealth {
   /** The version of the running etcd. */
   readonly version: string;
   readonly isLearner: boolean;
@@ -29,15 +29,15 @@ export interface MemberHealth {
 }
 
 /** The parts of a server's health report that other components of musterd contribute. */
-export interface ReportedHealth {
+export interface ServerHealthExtras {
   /** The machine no longer has `address`, so that its etcd cannot start. */
   readonly lacksAddress?: true | undefined;
   /** Absent if hourly backups are off. */
   readonly backup?: BackupHealth | undefined;
   /** The pending restart or defragmentation of the server's etcd member, if any. */
-  readonly due?: DueMaintenance | undefined;
+  readonly due?: DueEtcdMaintenance | undefined;
   /** The first few machines that the server found not to follow a restore. Absent if none. */
-  readonly strays?: readonly Stray[] | undefined;
+  readonly strays?: readonly StrayMachine[] | undefined;
 }
 
 /**
@@ -47,10 +47,10 @@ export interface ReportedHealth {
  * - `older`: its musterd is too old for restore notices.
  * - `unknown`: its certificate is newer than the backup.
  */
-export const strayReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;
+export const strayMachineReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;
 
-export interface Stray {
-  readonly reason: (typeof strayReasons)[number];
+export interface StrayMachine {
+  readonly reason: (typeof strayMachineReasons)[number];
   readonly address: string;
 }
 
@@ -61,7 +61,7 @@ export interface BackupHealth {
   readonly problem?: string | undefined;
 }
 
-export interface DueMaintenance {
+export interface DueEtcdMaintenance {
   readonly work: 'restart' | 'defragment';
   /** Why the maintenance failed or is impossible. Absent if it only waits for its turn. */
   readonly problem?: string | undefined;
@@ -99,9 +99,9 @@ export function isCertificateExpiring(
  * `roster/turn`. It has no lease, because the member may stay down while its server is
  * unresponsive.
  */
-export interface ServerTurn {
+export interface MaintenanceTurn {
   readonly machine: string;
-  readonly work: DueMaintenance['work'];
+  readonly work: DueEtcdMaintenance['work'];
   /** An operator has accepted that units with `OnPartition=stop` may stop. */
   readonly isConfirmed: boolean;
   /**
@@ -113,6 +113,6 @@ export interface ServerTurn {
 }
 
 /** Returns the server that may be maintaining its etcd member now, or null. */
-export function turnHolder(turn: ServerTurn | null | undefined): string | null {
+export function serverInMaintenance(turn: MaintenanceTurn | null | undefined): string | null {
   return turn == null || turn.problem !== undefined ? null : turn.machine;
 }

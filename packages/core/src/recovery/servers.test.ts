@@ -1,5 +1,5 @@
 import { seenServer, silentMember } from '../testing/servers.ts';
-import { countVotes, votesPhrase } from './servers.ts';
+import { quorumStatusOf, describeQuorum } from './servers.ts';
 
 const members = {
   u: {},
@@ -25,5 +25,5 @@ test.each([
   [['u', 'd', 'd'], '3 servers vote, 1 answers, the others may only be out of reach'],
 ] as const)('%j: %s', (states, phrase) => {
   const servers = states.map((state, i) => seenServer(i + 1, members[state]));
-  expect(votesPhrase(countVotes({ servers }))).toBe(phrase);
+  expect(describeQuorum(quorumStatusOf({ servers }))).toBe(phrase);
 });

@@ -3,27 +3,27 @@ import type { ServerHealth } from './server-health.ts';
 /** The servers, their health reports and etcd's members, as one musterd has just observed them. */
 export interface ServerSurvey {
   /** The servers, sorted by name. */
-  readonly servers: readonly SeenServer[];
+  readonly servers: readonly SurveyedServer[];
 }
 
 /** A server, or a member of an etcd that the operator runs. */
-export interface SeenServer {
+export interface SurveyedServer {
   /** The machine id. Null for an etcd member whose server is unknown, or that has no server. */
   readonly machine: string | null;
   /** The host name of the server, or else the name or the address of the member. */
   readonly name: string;
   readonly address: string;
   /** Null if the server has no etcd member, because enough others have one or it is still new. */
-  readonly member: SeenMember | null;
+  readonly member: SurveyedEtcdMember | null;
   /** Null if the server's musterd does not run, cannot write to etcd, or is too old to report. */
   readonly health: ServerHealth | null;
   /** A planned reason why the server may be unresponsive. Reboots are recorded elsewhere. */
-  readonly busy?: (typeof serverOccupations)[number];
+  readonly busy?: (typeof serverBusyReasons)[number];
 }
 
-export const serverOccupations = ['joining', 'leaving', 'maintenance'] as const;
+export const serverBusyReasons = ['joining', 'leaving', 'maintenance'] as const;
 
-export interface SeenMember {
+export interface SurveyedEtcdMember {
   /** The member id in hex, as in etcdctl. Null if no member has listed it since musterd started. */
   readonly id: string | null;
   readonly isLearner: boolean;
@@ -36,7 +36,7 @@ export interface SeenMember {
 }
 
 /** The counts that show how close etcd is to losing its quorum. */
-export interface Votes {
+export interface QuorumStatus {
   readonly voters: number;
   /** The number of voting members that are not down. */
   readonly answering: number;
@@ -51,44 +51,47 @@ export const noMajorityRemedy =
 export const stoppedMemberRemedy = 'Read its log there: journalctl -u muster-etcd';
 
 /** Whether the server runs and has its address, but not even its own musterd reaches its etcd. */
-export function hasStoppedMember({ member, health }: SeenServer): boolean {
+export function hasStoppedMember({ member, health }: SurveyedServer): boolean {
   return member?.answers === false && health?.member === null && health.lacksAddress !== true;
 }
 
 /** Whether an etcd member is unresponsive, or is cut off from the leader that others have. */
-export function isMemberDown(member: SeenMember, servers: readonly SeenServer[]): boolean {
+export function isMemberDown(
+  member: SurveyedEtcdMember,
+  servers: readonly SurveyedServer[],
+): boolean {
   return !member.answers || (!member.hasLeader && hasLeader(servers));
 }
 
-function hasLeader(servers: readonly SeenServer[]): boolean {
+function hasLeader(servers: readonly SurveyedServer[]): boolean {
   return servers.some(({ member }) => member?.hasLeader === true);
 }
 
-export function countVotes({ servers }: ServerSurvey): Votes {
+export function quorumStatusOf({ servers }: ServerSurvey): QuorumStatus {
   const voters = servers.flatMap(({ member }) => (member?.isLearner === false ? member : []));
   const answering = voters.filter((member) => !isMemberDown(member, servers)).length;
   return { voters: voters.length, answering, hasLeader: hasLeader(servers) };
 }
 
 /** Returns how many more voting members may fail. It is negative if the quorum is lost. */
-export function spareVotes({ voters, answering }: Votes): number {
+export function tolerableVoterFailures({ voters, answering }: QuorumStatus): number {
   return answering - (Math.floor(voters / 2) + 1);
 }
 
-export function lacksMajority(votes: Votes): boolean {
-  return !votes.hasLeader && spareVotes(votes) < 0;
+export function lacksMajority(votes: QuorumStatus): boolean {
+  return !votes.hasLeader && tolerableVoterFailures(votes) < 0;
 }
 
 /** Returns for example `3 servers vote, 2 answer, no more may fail`. */
-export function votesPhrase(votes: Votes): string {
+export function describeQuorum(votes: QuorumStatus): string {
   const { voters, answering } = votes;
   const vote = voters === 1 ? '1 server votes' : `${voters} servers vote`;
   const answer = answering > 1 ? `${answering} answer` : `${answering || 'none'} answers`;
   return `${vote}, ${answer}, ${verdict(votes)}`;
 }
 
-function verdict(votes: Votes): string {
-  const spare = spareVotes(votes);
+function verdict(votes: QuorumStatus): string {
+  const spare = tolerableVoterFailures(votes);
   if (votes.answering === 0) return 'etcd is down or out of reach';
   if (lacksMajority(votes)) return 'etcd has no majority';
   if (spare < 0) return 'the others may only be out of reach';

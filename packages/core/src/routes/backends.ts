@@ -3,7 +3,10 @@ import { autoPort } from '../model/route.ts';
 import type { Route } from '../model/route.ts';
 import { isIpAddress } from '../options/ports.ts';
 
-export interface RouteCopy extends Pick<Address, 'unit' | 'machine' | 'ip' | 'isUp' | 'isFailing'> {
+export interface RouteBackend extends Pick<
+  Address,
+  'unit' | 'machine' | 'ip' | 'isUp' | 'isFailing'
+> {
   readonly port: number;
 }
 
@@ -13,10 +16,10 @@ export function routeKey({ host, path }: Pick<Route, 'host' | 'path'>): string {
 }
 
 /** Groups copies by `routeKey`, including those that are not up. A stopped unit has none. */
-export function copiesByRoute(
+export function backendsByRoute(
   addresses: Iterable<Address>,
-): ReadonlyMap<string, readonly RouteCopy[]> {
-  const byRoute = new Map<string, RouteCopy[]>();
+): ReadonlyMap<string, readonly RouteBackend[]> {
+  const byRoute = new Map<string, RouteBackend[]>();
   for (const { unit, machine, ip, isUp, isFailing, routes = [] } of addresses) {
     for (const route of routes) {
       const copies = byRoute.get(routeKey(route)) ?? [];
@@ -28,7 +31,7 @@ export function copiesByRoute(
 }
 
 /** Returns the copies that get a route's requests: those that are up, or else the failing ones. */
-export function tableOf(copies: readonly RouteCopy[]): RouteCopy[] {
+export function activeBackends(copies: readonly RouteBackend[]): RouteBackend[] {
   // Machines report these values themselves, and they go into HAProxy's configuration file.
   const usable = copies.filter(
     ({ ip, port }) => isIpAddress(ip) && port !== autoPort && port <= 65_535,
@@ -38,14 +41,14 @@ export function tableOf(copies: readonly RouteCopy[]): RouteCopy[] {
 }
 
 /** Whether proxies send requests to a copy. The scheduler asks this before it stops one. */
-export function getsRequests(
+export function receivesProxyRequests(
   addresses: ReadonlyMap<string, ReadonlyMap<string, Address>>,
   { unit, machine }: Pick<Address, 'unit' | 'machine'>,
 ): boolean {
   const routes = addresses.get(unit)?.get(machine)?.routes ?? [];
   if (routes.length === 0) return false;
-  const copies = copiesByRoute([...addresses.values()].flatMap((of) => [...of.values()]));
+  const copies = backendsByRoute([...addresses.values()].flatMap((of) => [...of.values()]));
   return routes
-    .flatMap((route) => tableOf(copies.get(routeKey(route)) ?? []))
+    .flatMap((route) => activeBackends(copies.get(routeKey(route)) ?? []))
     .some((copy) => copy.unit === unit && copy.machine === machine);
 }

@@ -1,11 +1,11 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Route } from '../model/route.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { factsOf, storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
+import { factsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 
 /** One `Route=` line in one of a unit's files. It reserves the host against other owners. */
-export interface HostUse extends Route {
+export interface RouteHostRef extends Route {
   readonly unit: string;
   /** The unit's project. Null outside of projects, undefined if only a copy of the unit is left. */
   readonly project: string | null | undefined;
@@ -24,25 +24,25 @@ export interface HostUse extends Route {
  * Returns the `Route=` lines that name each host, by host.
  * @param names - the units to look at, besides those of revisions; all by default
  */
-export function hostUses(
+export function routeHostRefs(
   snapshot: ClusterSnapshot,
   names: Iterable<string> = new Set([...snapshot.units.keys(), ...snapshot.states.keys()]),
-): ReadonlyMap<string, readonly HostUse[]> {
-  const ofUnits = [...names].flatMap((name) => hostUsesOf(snapshot, name));
+): ReadonlyMap<string, readonly RouteHostRef[]> {
+  const ofUnits = [...names].flatMap((name) => routeHostRefsOf(snapshot, name));
   return groupBy([...ofUnits, ...usesOfRevisions(snapshot)], ({ host }) => host);
 }
 
 /** Returns the routes in all files of one unit, except the files in project revisions. */
-export function hostUsesOf(snapshot: ClusterSnapshot, name: string): HostUse[] {
+export function routeHostRefsOf(snapshot: ClusterSnapshot, name: string): RouteHostRef[] {
   const unit = snapshot.units.get(name);
   const project = unit && (unit.project?.name ?? null);
-  const uses: HostUse[] = [];
+  const uses: RouteHostRef[] = [];
   const seen: string[] = [];
-  const add = (hash: string | undefined, from: HostUse['source'], excerpt?: string): void => {
+  const add = (hash: string | undefined, from: RouteHostRef['source'], excerpt?: string): void => {
     if (hash === undefined || seen.includes(hash)) return;
     seen.push(hash);
     const isStored = snapshot.files.has(hash);
-    const facts = isStored ? storedFacts(snapshot, name, hash) : factsOf(name, excerpt);
+    const facts = isStored ? unitFactsIn(snapshot, name, hash) : factsOf(name, excerpt);
     for (const route of facts.routing.routes ?? []) {
       const source = parseUnitName(name).isTemplate ? 'template' : from;
       uses.push({ ...route, unit: name, project, source });
@@ -55,18 +55,18 @@ export function hostUsesOf(snapshot: ClusterSnapshot, name: string): HostUse[] {
   for (const { hash } of snapshot.assignments.get(name)?.values() ?? []) add(hash, 'copy');
   add(snapshot.placements.get(name)?.hash, 'copy');
   if (snapshot.changes.size > 0)
-    add(snapshot.changes.get(groupNameOf(name))?.good.get(name), 'rollback');
+    add(snapshot.changes.get(templateOrName(name))?.good.get(name), 'rollback');
   return uses;
 }
 
-function usesOfRevisions(snapshot: ClusterSnapshot): HostUse[] {
-  const uses: HostUse[] = [];
+function usesOfRevisions(snapshot: ClusterSnapshot): RouteHostRef[] {
+  const uses: RouteHostRef[] = [];
   for (const { name: project, revision: number } of snapshot.projects.values()) {
     const revision = snapshot.projectRevisions.get(project)?.get(number);
     for (const [unit, { hash }] of revision?.units ?? []) {
       const stored = snapshot.units.get(unit);
       if (stored?.hash === hash && stored.project?.name === project) continue;
-      for (const route of storedFacts(snapshot, unit, hash).routing.routes ?? [])
+      for (const route of unitFactsIn(snapshot, unit, hash).routing.routes ?? [])
         uses.push({ ...route, unit, project, source: 'revision' });
     }
   }

@@ -1,4 +1,4 @@
-import { proxyCredentials } from '../model/credential.ts';
+import { proxyCredentialPrefixes } from '../model/credential.ts';
 import type { Credential } from '../model/credential.ts';
 import type { RouteCertificate } from '../model/route.ts';
 
@@ -15,7 +15,7 @@ export function certificateFinder(
 ): (host: string) => CertificateCredential | null {
   const owns = [...credentials.values()]
     .filter(hasCertificate)
-    .filter(({ name }) => name.startsWith(proxyCredentials.own))
+    .filter(({ name }) => name.startsWith(proxyCredentialPrefixes.own))
     .sort((a, b) => b.certificate.notAfter - a.certificate.notAfter || (a.name < b.name ? -1 : 1));
   return (host) => {
     const names = [host, host.replace(/^[^.]+/, '*')];
@@ -23,7 +23,7 @@ export function certificateFinder(
       names.some((name) => certificate.hosts.includes(name)),
     );
     if (own !== undefined && own.certificate.notAfter > now) return own;
-    const issued = credentials.get(proxyCredentials.issued + host);
+    const issued = credentials.get(proxyCredentialPrefixes.issued + host);
     return hasCertificate(issued) ? issued : (own ?? null);
   };
 }

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Unit } from '../model/unit.ts';
 import type { UnitRouting } from '../options/routing.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
 export interface ProxyUnit {
   readonly unit: Unit;
@@ -22,7 +22,7 @@ export function findProxy(
 ): ProxyUnit | null {
   const found = [...names].flatMap((name) => {
     const unit = snapshot.units.get(name);
-    const proxy = unit && storedFacts(snapshot, name, unit.hash).routing.proxy;
+    const proxy = unit && unitFactsIn(snapshot, name, unit.hash).routing.proxy;
     return unit === undefined || proxy === undefined ? [] : { unit, ...proxy };
   });
   found.sort((a, b) => a.unit.createRevision - b.unit.createRevision);

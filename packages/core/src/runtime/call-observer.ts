@@ -11,7 +11,7 @@ export type CallResult = 'ok' | 'refused' | 'unanswered';
 export type CallObserver = (operation: string) => (result: CallResult) => void;
 
 /** The duration and the result of one pass of a `ReconcileLoop`, for metrics. */
-export interface PassEnd {
+export interface ReconcilePassResult {
   /** How long the pass took, without the pause after it. */
   readonly ms: number;
   readonly isFailed: boolean;

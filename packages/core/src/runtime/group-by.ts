@@ -1,8 +1,11 @@
-export type Several<T> = [T, ...T[]];
+export type NonEmptyArray<T> = [T, ...T[]];
 
 /** Like `Map.groupBy`, which Node 20 and older browsers lack. */
-export function groupBy<T, Key>(items: Iterable<T>, keyOf: (item: T) => Key): Map<Key, Several<T>> {
-  const groups = new Map<Key, Several<T>>();
+export function groupBy<T, Key>(
+  items: Iterable<T>,
+  keyOf: (item: T) => Key,
+): Map<Key, NonEmptyArray<T>> {
+  const groups = new Map<Key, NonEmptyArray<T>>();
   for (const item of items) {
     const key = keyOf(item);
     const group = groups.get(key);

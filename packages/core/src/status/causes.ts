@@ -1,6 +1,6 @@
 import { knowsFeature } from '../model/feature-versions.ts';
-import { isHeld } from '../recovery/restore.ts';
-import { some } from '../text/first-few.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import { shortList } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
 import { findLostTrees, findUnderReplicatedTrees } from './file-causes.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
@@ -67,7 +67,7 @@ const finders = {
       : [],
   'limits-ignored': ({ snapshot: { leader, limits } }) => {
     if (leader === null || limits.size === 0 || knowsFeature(leader, 'limits')) return [];
-    const why = `Its musterd is older, and may put the units of ${some([...limits.keys()].sort())} on any machine.`;
+    const why = `Its musterd is older, and may put the units of ${shortList([...limits.keys()].sort())} on any machine.`;
     const remedy = `Upgrade muster on ${leader.machine}, or stop its musterd.`;
     return [{ title: 'The leader ignores limits', why, remedy, machines: [leader.machine] }];
   },
@@ -75,14 +75,14 @@ const finders = {
   'brake-on': ({ snapshot: { brake }, absent }) => {
     if (brake?.isOn !== true) return [];
     const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
-    const why = `${brake.reason}\nThe units of ${some(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
+    const why = `${brake.reason}\nThe units of ${shortList(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
     return [{ title: 'The brake has stopped failover', why, machines, since: brake.at }];
   },
   'records-corrupt': ({ snapshot: { corrupt } }) => {
     if (corrupt.length === 0) return [];
     const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
     const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
-    return [{ title: `${records} in etcd cannot be read`, why: some(problems, 2) }];
+    return [{ title: `${records} in etcd cannot be read`, why: shortList(problems, 2) }];
   },
   'compaction-refused': ({ snapshot: { leader } }) => {
     if (leader?.isCompactionRefused !== true) return [];
@@ -201,7 +201,7 @@ interface Cause extends Omit<CauseFinding, 'subject' | 'causedBy'> {
 export function causesOf(evidence: CauseEvidence): Cause[] {
   const causes: Cause[] = [];
   for (const [code, find] of Object.entries<CauseFinder>(finders)) {
-    if (isHeld(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
+    if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
     for (const { subject = '', causedBy, ...found } of find(evidence)) {
       const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
       const first = causes[at];

@@ -1,32 +1,32 @@
 import type { Assignment } from '../model/assignment.ts';
-import type { Change, ChangeFailure } from '../model/change.ts';
+import type { RollingChange, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
-import { some } from '../text/first-few.ts';
-import { failureAmong } from './failed-change.ts';
+import { shortList } from '../text/first-few.ts';
+import { findBlockingFailure } from './failed-change.ts';
 import type { CauseFinder } from './finding.ts';
 
-export function changeFailurePhrase({ unit, machine, reason }: ChangeFailure): string {
+export function describeChangeFailure({ unit, machine, reason }: ChangeFailure): string {
   return `${unit} failed on ${machine}: ${reason}`;
 }
 
 /** Describes the copies that were rolled back after a failure. Null if there are none. */
-export function rollbackPhrase(copies: ChangeFailure['rolledBack']): string | null {
+export function describeRollback(copies: ChangeFailure['rolledBack']): string | null {
   const units = [...new Set(copies.map(({ unit }) => unit))];
-  return units.length === 0 ? null : `rolled back to the last good file: ${some(units)}`;
+  return units.length === 0 ? null : `rolled back to the last good file: ${shortList(units)}`;
 }
 
 /**
  * Explains which file a copy runs while its rolling change is halted by a failure, else null.
  * @param change - the record of the unit's template, or of the unit itself
  */
-export function heldBackNote(
-  change: Change | null,
+export function describeHaltedChange(
+  change: RollingChange | null,
   unit: Unit,
   { hash }: Pick<Assignment, 'hash'>,
 ): string | null {
-  const failure = change && failureAmong(change.failures, unit);
+  const failure = change && findBlockingFailure(change.failures, unit);
   if (change === null || failure === null) return null;
-  const why = changeFailurePhrase(failure);
+  const why = describeChangeFailure(failure);
   if (hash === unit.hash) {
     return failure.isRestart === true
       ? `its rolling restart has failed: ${why}`
@@ -46,7 +46,7 @@ export const findFailedChanges: CauseFinder = ({ snapshot: { changes, units }, s
       return {
         subject: `${name} ${id}`,
         title: `The rolling change of ${name} has failed`,
-        why: [changeFailurePhrase(failure), rollbackPhrase(rolledBack) ?? []].flat().join('\n'),
+        why: [describeChangeFailure(failure), describeRollback(rolledBack) ?? []].flat().join('\n'),
         remedy: `Correct it, or try it again: musterctl rollout retry ${name}`,
         units: [unit],
         machines: [machine],

@@ -66,7 +66,7 @@ export function conditionOf(
   facts?: Ending,
 ): Condition {
   const activity = activityOf(state);
-  if (activity === 'failed' || refusalOf(state) !== null) return 'failed';
+  if (activity === 'failed' || unitRefusalReason(state) !== null) return 'failed';
   if (state.flapping != null) return 'flapping';
   switch (activity) {
     case 'running':
@@ -103,26 +103,26 @@ export function isServing(
 }
 
 /** Whether an active copy fails its health check, after passing it earlier in the same run. */
-export function hasLapsed(state: UnitState | null): boolean {
+export function hasBecomeUnhealthy(state: UnitState | null): boolean {
   return isActive(state) && state?.check?.status === 'failing' && state.check.hasPassed;
 }
 
 /** Whether this condition counts as a failure, which needs an operator's attention. */
-export function isWrong(condition: Condition): boolean {
+export function isFailureCondition(condition: Condition): boolean {
   return outcomes[condition] === 'failed';
 }
 
 /** Returns why muster or systemd refuses the unit on this machine, or null if neither does. */
-export function refusalOf({ problem, loadState }: ReportedUnitState): string | null {
+export function unitRefusalReason({ problem, loadState }: ReportedUnitState): string | null {
   if (problem !== null) return problem;
   const isBad = loadState === 'error' || loadState === 'bad-setting' || loadState === 'masked';
   return isBad ? `systemd says of its file: ${loadState}` : null;
 }
 
 /** The outcome of changing a copy. `open` means that it is still in progress. */
-export type Outcome = 'done' | 'open' | 'failed';
+export type ChangeOutcome = 'done' | 'open' | 'failed';
 
-const outcomes: Readonly<Record<Condition, Outcome>> = {
+const outcomes: Readonly<Record<Condition, ChangeOutcome>> = {
   failed: 'failed',
   flapping: 'failed',
   unhealthy: 'failed',
@@ -145,10 +145,10 @@ export function outcomeOf(
   state: ReportedUnitState,
   { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
   facts?: Ending,
-): Outcome {
+): ChangeOutcome {
   if (desiredState === 'loaded') {
     // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
-    if (refusalOf(state) !== null) return 'failed';
+    if (unitRefusalReason(state) !== null) return 'failed';
     return activityOf(state) === 'stopping' ? 'open' : 'done';
   }
   const { check } = state;

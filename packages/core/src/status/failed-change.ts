@@ -1,46 +1,49 @@
-import { ownerOf } from '../confinement/ownership.ts';
+import { owningProjectOf } from '../confinement/ownership.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { waitsForTurn } from '../model/change.ts';
-import type { Change, ChangeFailure } from '../model/change.ts';
+import type { RollingChange, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
 import { unitsThatMayBeDown } from '../options/availability.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { isServing } from './condition.ts';
 
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
 /** Returns the rolling change of a unit or its template, or null if there is none. */
-export function changeOf({ changes }: Pick<Records, 'changes'>, name: string): Change | null {
-  return changes.size === 0 ? null : (changes.get(groupNameOf(name)) ?? null);
+export function rollingChangeOf(
+  { changes }: Pick<Records, 'changes'>,
+  name: string,
+): RollingChange | null {
+  return changes.size === 0 ? null : (changes.get(templateOrName(name)) ?? null);
 }
 
 /**
  * Returns the stored failure that blocks the unit's rolling change, or null. It also blocks a later
  * request with the same failed file, unless that request is not rolling.
  */
-export function holdingFailure(
+export function blockingFailure(
   records: Pick<Records, 'changes'>,
   unit: Pick<Unit, 'name' | 'hash' | 'rolling'>,
 ): ChangeFailure | null {
-  const change = unit.rolling === undefined ? null : changeOf(records, unit.name);
-  return change && failureAmong(change.failures, unit);
+  const change = unit.rolling === undefined ? null : rollingChangeOf(records, unit.name);
+  return change && findBlockingFailure(change.failures, unit);
 }
 
-/** Like `holdingFailure`, for failures that may not be stored yet. */
-export function failureAmong(
-  failures: Change['failures'],
+/** Like `blockingFailure`, for failures that may not be stored yet. */
+export function findBlockingFailure(
+  failures: RollingChange['failures'],
   { hash, rolling }: Pick<Unit, 'hash' | 'rolling'>,
 ): ChangeFailure | null {
   if (rolling === undefined) return null;
-  return failures.find(({ id }) => id === rolling.id) ?? failureOfFile({ failures }, hash);
+  return failures.find(({ id }) => id === rolling.id) ?? changeFailureOfFile({ failures }, hash);
 }
 
 /** Returns the failure recorded for this new file, or null. Failed restarts do not count. */
-export function failureOfFile(
-  { failures }: Pick<Change, 'failures'>,
+export function changeFailureOfFile(
+  { failures }: Pick<RollingChange, 'failures'>,
   hash: string,
 ): ChangeFailure | null {
   return failures.find((each) => each.hash === hash && each.isRestart !== true) ?? null;
@@ -55,11 +58,11 @@ export function lastGoodFile(
   records: Records & Pick<ClusterSnapshot, 'limits'>,
   { name, hash }: Pick<Unit, 'name' | 'hash'>,
 ): string | null {
-  const good = changeOf(records, name)?.good;
+  const good = rollingChangeOf(records, name)?.good;
   if (good === undefined) return null;
   const own = good.get(name);
   if (own !== undefined) return own;
-  if (ownerOf(name, records.limits.keys()) !== null) return null;
+  if (owningProjectOf(name, records.limits.keys()) !== null) return null;
   for (const [other, file] of good) if (records.units.get(other)?.hash === hash) return file;
   return null;
 }
@@ -68,22 +71,22 @@ export function lastGoodFile(
  * Whether the unit is part of an incomplete rolling change, which may still fail. The record alone
  * does not show this: it may remain for the failure of other instances that an undo left alone.
  */
-export function isInOpenChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
+export function isInUnfinishedChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
   const isRolling = unit.rolling !== undefined && unit.desiredState === 'launched';
-  const change = isRolling ? changeOf(records, unit.name) : null;
+  const change = isRolling ? rollingChangeOf(records, unit.name) : null;
   if (change === null) return false;
-  return change.failures.length === 0 || holdingFailure(records, unit) !== null;
+  return change.failures.length === 0 || blockingFailure(records, unit) !== null;
 }
 
 /** Only these fields are used, because the API also passes units that are not stored yet. */
 type DesiredUnit = Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>;
 
 /** Returns the stored failure that keeps the unit's new file from further copies, or null. */
-export function failureOfNewFile(
+export function failureBlockingNewFile(
   snapshot: ClusterSnapshot,
   unit: DesiredUnit,
 ): ChangeFailure | null {
-  const failure = holdingFailure(snapshot, unit);
+  const failure = blockingFailure(snapshot, unit);
   return failure?.isRestart === true ? null : failure;
 }
 
@@ -92,13 +95,13 @@ export function failureOfNewFile(
  * @param had - the file with which the instance may have run, or null if it has never run
  */
 function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string | null): string {
-  const { replacement } = storedFacts(snapshot, unit.name, had ?? unit.hash).requirements;
+  const { replacement } = unitFactsIn(snapshot, unit.name, had ?? unit.hash).requirements;
   if (had !== null && replacement.goesBack === 'never') return had;
-  return goodFileOf(snapshot, unit) ?? had ?? unit.hash;
+  return storedLastGoodFile(snapshot, unit) ?? had ?? unit.hash;
 }
 
 /** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
-export function goodFileOf(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
+export function storedLastGoodFile(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
   const good = lastGoodFile(snapshot, unit);
   return good !== null && snapshot.files.has(good) ? good : null;
 }
@@ -109,7 +112,7 @@ export function goodFileOf(snapshot: ClusterSnapshot, unit: DesiredUnit): string
  * @param present - the file that the unit has on other machines
  * @param isRestarted - whether a user has asked to start or restart the copy
  */
-export function heldFile(
+export function fileDuringHaltedChange(
   snapshot: ClusterSnapshot,
   { unit, failure }: { readonly unit: DesiredUnit; readonly failure: ChangeFailure },
   copy: {
@@ -119,7 +122,7 @@ export function heldFile(
   },
 ): string {
   const { stored, present, isRestarted } = copy;
-  const { isGlobal } = storedFacts(snapshot, unit.name, present);
+  const { isGlobal } = unitFactsIn(snapshot, unit.name, present);
   if (stored === undefined || stored.role === 'successor' || stored.isLeaving === true)
     return fileForStart(snapshot, unit, isGlobal ? null : present);
   const isLaunchedAnew =
@@ -130,16 +133,16 @@ export function heldFile(
     return isLaunchedAnew || isRestarted ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
   const isThis = (other: { unit: string; machine: string }): boolean =>
     other.unit === unit.name && (!isGlobal || other.machine === stored.machine);
-  if (failure.rolledBack.some(isThis)) return goodFileOf(snapshot, unit) ?? stored.hash;
+  if (failure.rolledBack.some(isThis)) return storedLastGoodFile(snapshot, unit) ?? stored.hash;
   // A unit that was stopped before the failure has got the new file, but has never run it.
   const isUntried = isLaunchedAnew && !isThis(failure);
   return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
 }
 
 /** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
-export function fileWithoutCopy(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
+export function fileForUnplacedUnit(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
   const { name, hash } = unit;
-  const change = changeOf(snapshot, name);
+  const change = rollingChangeOf(snapshot, name);
   const mayHaveRun =
     snapshot.homes.has(name) ||
     change?.good.has(name) === true ||
@@ -153,17 +156,20 @@ export function fileWithoutCopy(snapshot: ClusterSnapshot, unit: DesiredUnit): s
  * unit without a health check, and a version that is up nowhere never replaces the last good ones.
  * @returns the instances that wait for their turn, sorted, or null if the change stays halted
  */
-export function nextAfterStop(snapshot: ClusterSnapshot, failure: ChangeFailure): string[] | null {
+export function instancesUnblockedByStop(
+  snapshot: ClusterSnapshot,
+  failure: ChangeFailure,
+): string[] | null {
   const { units, assignments, states } = snapshot;
   const template = templateOf(failure.unit);
-  const { check, availability } = storedFacts(snapshot, failure.unit, failure.hash).requirements;
+  const { check, availability } = unitFactsIn(snapshot, failure.unit, failure.hash).requirements;
   if (template === null || check !== null) return null;
   const others = [...units.values()].filter(
     (unit) =>
       unit.name !== failure.unit &&
       unit.desiredState === 'launched' &&
       templateOf(unit.name) === template &&
-      holdingFailure(snapshot, unit)?.id === failure.id,
+      blockingFailure(snapshot, unit)?.id === failure.id,
   );
   if (others.length === 0) return null;
   const copies = others.flatMap((unit) =>

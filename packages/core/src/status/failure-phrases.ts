@@ -1,10 +1,10 @@
 import type { Crash } from '../model/check-state.ts';
-import { exitText, failureText } from '../model/exit-status.ts';
+import { formatProcessExit, formatUnitFailure } from '../model/exit-status.ts';
 import type { ProcessExit } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { activityOf, isActive } from './activity.ts';
-import { conditionOf, isWrong, refusalOf } from './condition.ts';
+import { conditionOf, isFailureCondition, unitRefusalReason } from './condition.ts';
 import type { Condition, ReportedUnitState } from './condition.ts';
 
 /** How often `Reschedule=` has tried another machine, and whether it has given up. */
@@ -14,21 +14,23 @@ interface Attempts {
 }
 
 /** Returns how the unit failed, such as `203/EXEC` or `start-limit-hit, 1/FAILURE`, or null. */
-export function failureStatus(state: Omit<UnitState, 'machine' | 'modRevision'>): string | null {
+export function failureStatusText(
+  state: Omit<UnitState, 'machine' | 'modRevision'>,
+): string | null {
   const { unit, activeState, subState, result, exit } = state;
-  if (activeState === 'failed') return failureText(unit, result ?? subState, exit ?? null);
-  if (result !== null && result !== 'success') return failureText(unit, result, exit ?? null);
-  return exit === undefined ? null : exitText(exit);
+  if (activeState === 'failed') return formatUnitFailure(unit, result ?? subState, exit ?? null);
+  if (result !== null && result !== 'success') return formatUnitFailure(unit, result, exit ?? null);
+  return exit === undefined ? null : formatProcessExit(exit);
 }
 
 /**
  * Returns why a launched unit is down because of a failure. Null if the unit is up or starting, it
  * has ended successfully, or its result is not known yet.
  */
-export function failureOf(state: UnitState): string | null {
-  const refusal = refusalOf(state);
+export function unitFailureReason(state: UnitState): string | null {
+  const refusal = unitRefusalReason(state);
   if (refusal !== null) return refusal;
-  const end = failureStatus(state);
+  const end = failureStatusText(state);
   if (state.activeState === 'failed') return `it failed (${end})`;
   return state.activeState === 'inactive' && end !== null ? `it is inactive (${end})` : null;
 }
@@ -37,14 +39,14 @@ export function failureOf(state: UnitState): string | null {
  * Describes all problems of the unit on this machine in one phrase, or returns null.
  * @param failures - the unit's failures on all machines
  */
-export function failurePhrase(state: UnitState, failures: Attempts | null): string | null {
-  const why = refusalOf(state) ?? failureStatus(state);
+export function describeUnitProblems(state: UnitState, failures: Attempts | null): string | null {
+  const why = unitRefusalReason(state) ?? failureStatusText(state);
   const given =
     why !== null && !isActive(state) && failures?.isExhausted === true
       ? `given up after ${failures.attempts} further attempts`
       : null;
   const sick = checkPhrase(state);
-  const phrases = [why, given, flapsPhrase(state), sick && `unhealthy: ${sick}`].filter(
+  const phrases = [why, given, describeFlapping(state), sick && `unhealthy: ${sick}`].filter(
     (each) => each !== null,
   );
   return phrases.length === 0 ? null : phrases.join('; ');
@@ -58,19 +60,19 @@ function checkPhrase({ check }: Pick<UnitState, 'check'>): string | null {
 }
 
 /** Describes a health check that is failing or still pending. Returns null otherwise. */
-export function checkNote({ check }: Pick<UnitState, 'check'>): string | null {
+export function healthCheckNote({ check }: Pick<UnitState, 'check'>): string | null {
   if (check === undefined || check.status === 'passing') return null;
   if (check.status === 'failing') return `unhealthy: ${checkPhrase({ check })}`;
   const { fault } = check;
   return `waits for its check${fault === undefined ? '' : `: ${fault.question}: ${fault.answer}`}`;
 }
 
-export function crashNote(unit: string, { result, exit, ranMs }: Crash): string {
-  const how = result === 'unknown' ? '' : ` (${failureText(unit, result, exit ?? null)})`;
+export function describeCrash(unit: string, { result, exit, ranMs }: Crash): string {
+  const how = result === 'unknown' ? '' : ` (${formatUnitFailure(unit, result, exit ?? null)})`;
   return `an earlier run has crashed after ${formatTimeSpan(ranMs)}${how}`;
 }
 
-export function flapsPhrase({ flapping }: UnitState): string | null {
+export function describeFlapping({ flapping }: UnitState): string | null {
   return flapping === undefined ? null : `flapping, ${flapping} restarts in 10 min`;
 }
 
@@ -78,7 +80,7 @@ export function flapsPhrase({ flapping }: UnitState): string | null {
  * Explains why `outcomeOf` returned `failed` for a copy.
  * @param startMs - the unit's `CheckStartSec=`
  */
-export function failedChangePhrase(state: UnitState, startMs?: number): string {
+export function describeFailedOutcome(state: UnitState, startMs?: number): string {
   const { unit, machine, subState, result, exit = null, flapping } = state;
   const condition = conditionOf(state, 'launched');
   if (condition === 'unhealthy') {
@@ -94,11 +96,11 @@ export function failedChangePhrase(state: UnitState, startMs?: number): string {
     return `it was up before, and an unmet condition skips it now; if you meant that, run \`musterctl restart --machine ${machine.slice(0, 8)} ${unit}\``;
   }
   if (condition === 'flapping') {
-    const how = exit === null ? '' : `${failureText(unit, 'exit-code', exit)}, `;
+    const how = exit === null ? '' : `${formatUnitFailure(unit, 'exit-code', exit)}, `;
     return `${how}restarted ${flapping} times in 10 min`;
   }
   const lastResult = activityOf(state) === 'restarting' ? 'exit-code' : (result ?? subState);
-  return refusalOf(state) ?? failureText(unit, lastResult, exit);
+  return unitRefusalReason(state) ?? formatUnitFailure(unit, lastResult, exit);
 }
 
 /** A unit state with its derived condition and failure text, as the API sends it. */
@@ -107,23 +109,24 @@ export interface StateWithCondition extends ReportedUnitState {
   readonly failure: string | null;
 }
 
-/** Like `isWrong`, but also true while systemd waits to restart a copy that has failed. */
+/** Like `isFailureCondition`, but also true while systemd waits to restart a copy that has failed. */
 export function needsAttention({
   condition,
   result,
   exit,
 }: Omit<StateWithCondition, 'failure'>): boolean {
-  if (condition !== 'restarting') return isWrong(condition);
+  if (condition !== 'restarting') return isFailureCondition(condition);
   return exit != null || (result !== null && result !== 'success');
 }
 
 /** Returns the `failure` of a state, followed by its meaning in words. Null if there is none. */
-export function explainedFailure(state: StateWithCondition): string | null {
+export function explainFailure(state: StateWithCondition): string | null {
   const { condition, failure, result, exit } = state;
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
   if (condition === 'unknown')
     return 'it ended while musterd was not running; musterctl start runs it again';
-  if (failure === null || condition === 'unhealthy' || refusalOf(state) !== null) return failure;
+  if (failure === null || condition === 'unhealthy' || unitRefusalReason(state) !== null)
+    return failure;
   const meaning = (exit && exitMeaning(exit, result)) ?? resultMeanings.get(result);
   return meaning === undefined ? failure : `${failure}: ${meaning}`;
 }

@@ -1,9 +1,9 @@
 import { mayHaveTrees } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/tree.ts';
-import { some } from '../text/first-few.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, parseUnitName } from '../unit-file/unit-name.ts';
+import { shortList } from '../text/first-few.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
 import type { CauseEvidence, CauseFinder } from './finding.ts';
 
@@ -32,16 +32,18 @@ export const findLostTrees: CauseFinder = (evidence) => {
   const lost = usedTrees(evidence.snapshot).filter((tree) => !hasCopy(evidence, tree));
   if (lost.length === 0) return [];
   const units = [...new Set(lost.flatMap((tree) => [...tree.units]))].sort();
-  const groups = [...new Set(units.map(groupNameOf))];
-  const started = some(units.filter((unit) => !parseUnitName(unit).isTemplate));
+  const groups = [...new Set(units.map(templateOrName))];
+  const started = shortList(units.filter((unit) => !parseUnitName(unit).isTemplate));
   const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
   const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
   return [
     {
-      title: `No machine has the files of ${some(groups)}`,
+      title: `No machine has the files of ${shortList(groups)}`,
       why: `missing: ${placesOf(lost)}${started && `\ncannot start again: ${started}`}`,
       remedy:
-        absent.length === 0 ? `Send ${again}` : `Bring back ${some(absent)}.\nOr send ${again}`,
+        absent.length === 0
+          ? `Send ${again}`
+          : `Bring back ${shortList(absent)}.\nOr send ${again}`,
       units,
       machines: absent,
     },
@@ -108,7 +110,7 @@ function hasCopy({ snapshot }: CauseEvidence, { digest }: UsedTree): boolean {
 }
 
 function placesOf(trees: readonly UsedTree[]): string {
-  return some([...new Set(trees.flatMap(({ places }) => [...places]))].sort());
+  return shortList([...new Set(trees.flatMap(({ places }) => [...places]))].sort());
 }
 
 function usedTrees(snapshot: ClusterSnapshot): UsedTree[] {
@@ -119,10 +121,10 @@ function usedTrees(snapshot: ClusterSnapshot): UsedTree[] {
   const found = new Map<Digest, UsedTree>();
   const note = (name: string, hash: string, since = 0): void => {
     if (!hashes.has(hash)) return;
-    for (const { digest, destination, source } of storedFacts(snapshot, name, hash).trees) {
+    for (const { digest, destination, source } of unitFactsIn(snapshot, name, hash).trees) {
       const tree = found.get(digest) ?? { digest, units: new Set(), places: new Set(), since };
       tree.units.add(name);
-      tree.places.add(`${groupNameOf(name)}:${destination ?? source}`);
+      tree.places.add(`${templateOrName(name)}:${destination ?? source}`);
       tree.since = Math.min(tree.since, since);
       found.set(digest, tree);
     }

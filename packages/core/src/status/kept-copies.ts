@@ -19,7 +19,7 @@ export function keptCopies(snapshot: Records): KeptCopy[] {
 }
 
 /** Whether the kept copy has been released, although its machine still reports it as kept. */
-export function isReleased(
+export function isKeptCopyReleased(
   { releases }: Pick<ClusterSnapshot, 'releases'>,
   { unit, machine, kept }: KeptCopy,
 ): boolean {
@@ -27,13 +27,13 @@ export function isReleased(
 }
 
 /** Whether a kept copy postpones an order to destroy the unit that comes from the backup. */
-export function outlivesOrder(
+export function keptCopyBlocksDestroy(
   snapshot: Records & Pick<ClusterSnapshot, 'releases'>,
   unit: string,
   orderedAt: Revision,
 ): boolean {
   return keptCopiesOf(snapshot, unit).some(
-    (copy) => orderedAt <= copy.kept.acceptedAt && !isReleased(snapshot, copy),
+    (copy) => orderedAt <= copy.kept.acceptedAt && !isKeptCopyReleased(snapshot, copy),
   );
 }
 
@@ -43,7 +43,7 @@ export function outlivesOrder(
  * - `other-text`: it has another unit file.
  * - `stopped`: it has the unit stopped, or on no machine.
  */
-export function keptDifference(
+export function keptCopyDifference(
   { units }: Pick<ClusterSnapshot, 'units'>,
   copy: KeptCopy,
 ): 'unknown' | 'other-text' | 'stopped' | null {

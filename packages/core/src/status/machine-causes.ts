@@ -1,8 +1,8 @@
 import type { PendingUnit, PendingUnitCode } from '../interfaces/explainer.ts';
-import { loopRemedy } from '../model/maintenance.ts';
+import { rebootLoopRemedy } from '../model/maintenance.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import { awaitedAbsentMachine } from './unit-causes.ts';
@@ -26,7 +26,7 @@ export const findStoppedUpdates: CauseFinder = (evidence) => {
   const waiting = waitingUnits(evidence);
   return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
-    const remedy = isLooping === true ? { remedy: `To go on, ${loopRemedy(id)}` } : {};
+    const remedy = isLooping === true ? { remedy: `To go on, ${rebootLoopRemedy(id)}` } : {};
     const common = { title: `The update has stopped at ${id}`, since, ...remedy };
     if (evidence.snapshot.machines.has(id))
       return { ...common, subject: id, machines: [id], why: problem };
@@ -57,7 +57,7 @@ export const findSkewedClocks: CauseFinder = ({ snapshot: { machines, leader } }
     if (alike.length < 2 || alike.length <= machines.size / 2) {
       return alike.map((skew) => wrongClock(skew.id, skew, `the leader, ${skew.leader}`));
     }
-    const others = some(alike.map(({ id }) => id));
+    const others = shortList(alike.map(({ id }) => id));
     return wrongClock(first.leader, { ms: first.ms, isBehind: first.isBehind !== true }, others);
   });
 };
@@ -93,7 +93,7 @@ function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, Pending
 /** Says which units wait for an absent machine, and what can be done for those that cannot move. */
 function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<CauseFinding, 'title'> {
   const names = (...codes: PendingUnitCode[]): string =>
-    some(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
+    shortList(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
   const sticky = names('data-absent');
   const staying = names('refused', 'brake', 'unreadable');
   const moving = names('placing', 'no-leader');

@@ -1,13 +1,13 @@
 import type { Assignment } from '../model/assignment.ts';
-import type { DueMaintenance, ServerHealth } from '../recovery/server-health.ts';
-import type { SeenServer } from '../recovery/servers.ts';
+import type { DueEtcdMaintenance, ServerHealth } from '../recovery/server-health.ts';
+import type { SurveyedServer } from '../recovery/servers.ts';
 import type { CauseEvidence } from './finding.ts';
-import { planTurn } from './maintenance-turn.ts';
-import type { TurnFacts } from './maintenance-turn.ts';
+import { planMaintenanceTurn } from './maintenance-turn.ts';
+import type { MaintenanceTurnInput } from './maintenance-turn.ts';
 import { findStuckEtcdMaintenance } from './server-causes.ts';
 
 interface Traits {
-  readonly due?: DueMaintenance;
+  readonly due?: DueEtcdMaintenance;
   readonly usedBytes?: number;
   readonly isLearner?: boolean;
   readonly answers?: boolean;
@@ -22,8 +22,8 @@ const leaseBound = {
 };
 const onM3 = (record: object): Map<string, object> => new Map([['m3', { id: 'm3', ...record }]]);
 
-function factsOf(traits: readonly Traits[], records: object = {}): TurnFacts {
-  const servers = traits.map((each, i): SeenServer => {
+function factsOf(traits: readonly Traits[], records: object = {}): MaintenanceTurnInput {
+  const servers = traits.map((each, i): SurveyedServer => {
     const { due, usedBytes = 0, isLearner = false, answers = true, reports = true } = each;
     const name = `m${i + 1}`;
     const health = reports ? ({ due, member: { usedBytes } } as ServerHealth) : null;
@@ -43,13 +43,13 @@ function factsOf(traits: readonly Traits[], records: object = {}): TurnFacts {
   return { snapshot, servers, leaving: none };
 }
 
-function said(facts: TurnFacts, isConfirmed = false): string {
-  const plan = planTurn(facts, isConfirmed);
+function said(facts: MaintenanceTurnInput, isConfirmed = false): string {
+  const plan = planMaintenanceTurn(facts, isConfirmed);
   if (plan.type === 'rest') return 'rest';
   return `${plan.type} ${plan.machine}${'why' in plan ? `: ${plan.why}` : ''}`;
 }
 
-function titles({ snapshot, servers }: TurnFacts): string[] {
+function titles({ snapshot, servers }: MaintenanceTurnInput): string[] {
   return findStuckEtcdMaintenance({ snapshot, survey: { servers } } as CauseEvidence).map(
     ({ title }) => title,
   );

@@ -1,28 +1,28 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { olderMachines } from '../model/feature-versions.ts';
-import { isHeld } from '../recovery/restore.ts';
-import type { DueMaintenance, ServerTurn } from '../recovery/server-health.ts';
-import { countVotes, isMemberDown } from '../recovery/servers.ts';
-import type { SeenServer } from '../recovery/servers.ts';
+import { machinesTooOldFor } from '../model/feature-versions.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import type { DueEtcdMaintenance, MaintenanceTurn } from '../recovery/server-health.ts';
+import { quorumStatusOf, isMemberDown } from '../recovery/servers.ts';
+import type { SurveyedServer } from '../recovery/servers.ts';
 import { isDown } from './activity.ts';
 
 /** Defragmenting blocks an etcd member for up to 22 ms per MB in use, so this size takes 1 s. */
 const briefDefragmentationBytes = 50e6;
 
-export interface TurnFacts {
+export interface MaintenanceTurnInput {
   readonly snapshot: Pick<
     ClusterSnapshot,
     'machines' | 'leader' | 'maintenance' | 'restore' | 'serverTurn' | 'assignments' | 'states'
   >;
-  readonly servers: readonly SeenServer[];
+  readonly servers: readonly SurveyedServer[];
   /** The current step of each machine that is leaving the cluster. `remove` is the last step. */
   readonly leaving: ReadonlyMap<string, 'drain' | 'stop' | 'remove'>;
 }
 
-type Work = Pick<ServerTurn, 'machine' | 'work'>;
+type Work = Pick<MaintenanceTurn, 'machine' | 'work'>;
 
-export type TurnPlan =
+export type MaintenanceTurnPlan =
   | { readonly type: 'rest' }
   /** `give` grants this server the turn, `busy` leaves it there, and `end` revokes a stale one. */
   | ({ readonly type: 'give' | 'busy' | 'end' } & Work)
@@ -33,7 +33,10 @@ export type TurnPlan =
  * Decides which server restarts or defragments its etcd member next.
  * @param isConfirmed - an operator has asked for it, which also retries a failed turn
  */
-export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
+export function planMaintenanceTurn(
+  facts: MaintenanceTurnInput,
+  isConfirmed: boolean,
+): MaintenanceTurnPlan {
   const { snapshot, servers, leaving } = facts;
   const turn = snapshot.serverTurn;
   if (turn !== null) {
@@ -41,60 +44,60 @@ export function planTurn(facts: TurnFacts, isConfirmed: boolean): TurnPlan {
     const holder = servers.find((server) => server.machine === machine);
     const isGone = holder === undefined || leaving.get(machine) === 'remove';
     // A musterd that was downgraded would never end its turn.
-    if (isGone || olderMachines(snapshot, 'recovery').includes(machine))
+    if (isGone || machinesTooOldFor(snapshot, 'recovery').includes(machine))
       return { type: 'end', machine, work };
     if (problem === undefined) {
       // While etcd has no leader, health reports are unreadable, so a missing one means nothing.
-      if (holder.health !== null || !countVotes({ servers }).hasLeader)
+      if (holder.health !== null || !quorumStatusOf({ servers }).hasLeader)
         return { type: 'busy', machine, work };
       const why = `${holder.name} has the turn, but does not report; start musterd there, or forget that machine`;
       return { type: 'blocked', machine, work, why };
     }
     if (!isConfirmed) return { type: 'failed', machine, work, why: problem };
-    return judgeTurn(facts, turn, true);
+    return evaluateMaintenanceTurn(facts, turn, true);
   }
   // Learners go first, because an upgraded etcd that fails to start costs no vote there.
   const plans = servers
     .toSorted((a, b) => Number(isVoter(a)) - Number(isVoter(b)))
-    .flatMap(({ machine, health }): TurnPlan[] => {
+    .flatMap(({ machine, health }): MaintenanceTurnPlan[] => {
       if (machine === null || health?.due === undefined || health.due.isForAlarm) return [];
       const { work, problem } = health.due;
       if (problem !== undefined) return [{ type: 'blocked', machine, work, why: problem }];
-      return [judgeTurn(facts, { machine, work }, isConfirmed)];
+      return [evaluateMaintenanceTurn(facts, { machine, work }, isConfirmed)];
     });
   return plans.find(({ type }) => type === 'give') ?? plans[0] ?? { type: 'rest' };
 }
 
 /** Decides whether a server may maintain its etcd now. The server rechecks before it begins. */
-export function judgeTurn(
-  facts: TurnFacts,
+export function evaluateMaintenanceTurn(
+  facts: MaintenanceTurnInput,
   { machine, work }: Work,
   isConfirmed: boolean,
-): TurnPlan {
+): MaintenanceTurnPlan {
   const blocker = turnBlocker(facts, machine);
   if (blocker !== null) return { type: 'blocked', machine, work, why: blocker };
   const voters = facts.servers.filter(isVoter);
   const own = voters.find((server) => server.machine === machine);
   const pausesEtcd = own !== undefined && voters.length < 3;
   const usedBytes = own?.health?.member?.usedBytes ?? Infinity;
-  const why = pausesEtcd && !isConfirmed ? pauseRisk(facts.snapshot, work, usedBytes) : null;
+  const why = pausesEtcd && !isConfirmed ? etcdPauseWarning(facts.snapshot, work, usedBytes) : null;
   if (why === null) return { type: 'give', machine, work };
   return { type: 'unconfirmed', machine, work, why };
 }
 
 /** Warns of a unit that would stop if this maintenance cost etcd its majority, or returns null. */
-export function pauseRisk(
+export function etcdPauseWarning(
   snapshot: Pick<ClusterSnapshot, 'assignments' | 'states'>,
-  work: DueMaintenance['work'],
+  work: DueEtcdMaintenance['work'],
   usedBytes: number,
 ): string | null {
   if (work === 'defragment' && usedBytes <= briefDefragmentationBytes) return null;
-  const unit = leaseBoundUnit(snapshot);
+  const unit = findLeaseBoundUnit(snapshot);
   return unit === null ? null : `etcd would pause, which can stop ${unit} (OnPartition=stop)`;
 }
 
 /** Returns a unit that an outage of etcd would stop. Null if there is none. */
-export function leaseBoundUnit(
+export function findLeaseBoundUnit(
   { assignments, states }: Pick<ClusterSnapshot, 'assignments' | 'states'>,
   counts: (copy: Assignment) => boolean = () => true,
 ): string | null {
@@ -108,13 +111,16 @@ export function leaseBoundUnit(
   return null;
 }
 
-function isVoter({ member }: SeenServer): boolean {
+function isVoter({ member }: SurveyedServer): boolean {
   return member?.isLearner === false;
 }
 
-function turnBlocker({ snapshot, servers, leaving }: TurnFacts, next: string): string | null {
-  if (isHeld(snapshot.restore)) return 'a restore waits for "musterctl accept"';
-  const older = olderMachines(snapshot, 'recovery');
+function turnBlocker(
+  { snapshot, servers, leaving }: MaintenanceTurnInput,
+  next: string,
+): string | null {
+  if (isRestorePending(snapshot.restore)) return 'a restore waits for "musterctl accept"';
+  const older = machinesTooOldFor(snapshot, 'recovery');
   for (const server of servers) {
     const { machine, name, member, health } = server;
     const isNeeded = isVoter(server) || machine === next;

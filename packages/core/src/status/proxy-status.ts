@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ProxyReport, UnreachableCopy } from '../model/route.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
 
 /**
@@ -51,7 +51,9 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
 }
 
 export function describeUnreachablePorts(copies: readonly UnreachableCopy[]): string {
-  return some(copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`));
+  return shortList(
+    copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`),
+  );
 }
 
 function evaluateProxy(

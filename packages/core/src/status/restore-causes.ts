@@ -1,13 +1,13 @@
-import { isHeld } from '../recovery/restore.ts';
-import type { ServerHealth, Stray } from '../recovery/server-health.ts';
-import { some } from '../text/first-few.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import type { ServerHealth, StrayMachine } from '../recovery/server-health.ts';
+import { shortList } from '../text/first-few.ts';
 import type { CauseEvidence, CauseFinder } from './finding.ts';
-import { isReleased, keptCopies } from './kept-copies.ts';
+import { isKeptCopyReleased, keptCopies } from './kept-copies.ts';
 
 export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines } }) => {
-  if (restore === null || !isHeld(restore)) return [];
+  if (restore === null || !isRestorePending(restore)) return [];
   const missing = restore.machines.filter(({ id }) => !machines.has(id));
-  const names = some(missing.map(({ hostname }) => hostname));
+  const names = shortList(missing.map(({ hostname }) => hostname));
   const found = {
     title: 'The cluster was restored, and no unit changes',
     machines: missing.map(({ id }) => id),
@@ -21,15 +21,15 @@ export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines 
 };
 
 export const findKeptUnits: CauseFinder = ({ snapshot }) => {
-  if (isHeld(snapshot.restore)) return [];
-  const copies = keptCopies(snapshot).filter((copy) => !isReleased(snapshot, copy));
+  if (isRestorePending(snapshot.restore)) return [];
+  const copies = keptCopies(snapshot).filter((copy) => !isKeptCopyReleased(snapshot, copy));
   const units = [...new Set(copies.map(({ unit }) => unit))];
   if (units.length === 0) return [];
   const count = units.length === 1 ? '1 unit is' : `${units.length} units are`;
   return [
     {
       title: `${count} kept from before the restore`,
-      why: `The backup would stop or restart ${some(units)}.\nA kept unit has no failover, and ends with a reboot.`,
+      why: `The backup would stop or restart ${shortList(units)}.\nA kept unit has no failover, and ends with a reboot.`,
       remedy:
         'To go on with them: musterctl accept --save DIR, then start those files.\nTo let the backup win: musterctl accept --replace',
       units,
@@ -39,9 +39,9 @@ export const findKeptUnits: CauseFinder = ({ snapshot }) => {
 };
 
 /** Returns the addresses of the machines that, for this reason, do not follow a restore. */
-export function strayAddresses(
+export function strayMachineAddresses(
   reports: Iterable<ServerHealth | null>,
-  reason: Stray['reason'],
+  reason: StrayMachine['reason'],
 ): string[] {
   const strays = [...reports].flatMap((health) => health?.strays ?? []);
   const found = strays.filter((stray) => stray.reason === reason).map(({ address }) => address);
@@ -58,12 +58,12 @@ const reportsIn = ({ survey }: CauseEvidence): ServerHealth[] =>
 
 export const findDuplicateCluster: CauseFinder = (evidence) => {
   const reports = reportsIn(evidence);
-  const addresses = strayAddresses(reports, 'two-clusters');
+  const addresses = strayMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return [];
   return [
     {
       title: 'This cluster runs twice',
-      why: `Since a restore, another copy of it works on ${some(addresses)}. Units may run in both.`,
+      why: `Since a restore, another copy of it works on ${shortList(addresses)}. Units may run in both.`,
       remedy: twoClustersRemedy(reports[0]?.address ?? 'ADDRESS'),
     },
   ];
@@ -87,8 +87,8 @@ const texts = {
 
 export const findStrayMachines: CauseFinder = (evidence) =>
   (['ahead', 'older', 'unknown'] as const).flatMap((reason) => {
-    const addresses = strayAddresses(reportsIn(evidence), reason);
+    const addresses = strayMachineAddresses(reportsIn(evidence), reason);
     if (addresses.length === 0) return [];
-    const title = `Machines cannot follow the cluster: ${some(addresses)}`;
+    const title = `Machines cannot follow the cluster: ${shortList(addresses)}`;
     return { subject: reason, title, ...texts[reason] };
   });

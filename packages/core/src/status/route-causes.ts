@@ -1,5 +1,5 @@
 import { groupBy } from '../runtime/group-by.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
@@ -25,7 +25,7 @@ export const findMissingProxy: CauseFinder = (evidence) => {
   if (routes.length === 0 || hasProxy(evidence) || isProxyNew(evidence, startingMs)) return [];
   return [
     {
-      title: `No proxy serves ${some([...new Set(routes.map(({ host }) => host))])}`,
+      title: `No proxy serves ${shortList([...new Set(routes.map(({ host }) => host))])}`,
       why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
       ...(note === null && { remedy: `See how it is: musterctl status ${proxyUnit}` }),
       machines: proxies.map(({ machine }) => machine),
@@ -117,7 +117,7 @@ function certificatesThatAre(
   const certificates = [...byHost.values()];
   return [
     {
-      title: `${title} ${some([...byHost.keys()])}`,
+      title: `${title} ${shortList([...byHost.keys()])}`,
       why: linesOf(certificates.flatMap(({ note }) => note ?? [])),
       remedy: linesOf([...new Set(certificates.map(remedyFor))]),
     },

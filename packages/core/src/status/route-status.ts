@@ -1,17 +1,17 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { autoPort } from '../model/route.ts';
 import type { RouteHost, RoutePath } from '../model/route.ts';
-import { isHeld } from '../recovery/restore.ts';
-import { copiesByRoute, routeKey, tableOf } from '../routes/backends.ts';
-import type { RouteCopy } from '../routes/backends.ts';
-import { hostUsesOf } from '../routes/host-references.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import { backendsByRoute, routeKey, activeBackends } from '../routes/backends.ts';
+import type { RouteBackend } from '../routes/backends.ts';
+import { routeHostRefsOf } from '../routes/host-references.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 import { findProxy } from '../routes/proxy-unit.ts';
 import type { ProxyUnit } from '../routes/proxy-unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { some } from '../text/first-few.ts';
-import { groupNameOf } from '../unit-file/unit-name.ts';
+import { shortList } from '../text/first-few.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
 import { certificateStatus } from './certificate-status.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { proxyStatus } from './proxy-status.ts';
@@ -25,7 +25,7 @@ export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'projec
   readonly up: number;
   /** The number of the route's copies, plus its launched units that are not placed yet. */
   readonly wanted: number;
-  readonly copies: readonly (Pick<RouteCopy, 'unit' | 'machine' | 'isUp'> & {
+  readonly copies: readonly (Pick<RouteBackend, 'unit' | 'machine' | 'isUp'> & {
     readonly address: string;
     readonly port: number | null;
     readonly getsRequests: boolean;
@@ -57,10 +57,14 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   const proxies =
     proxy?.entryMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
   const uses = groupBy(
-    names.flatMap((name) => hostUsesOf(snapshot, name)).filter(({ source }) => source === 'unit'),
+    names
+      .flatMap((name) => routeHostRefsOf(snapshot, name))
+      .filter(({ source }) => source === 'unit'),
     routeKey,
   );
-  const copies = copiesByRoute([...snapshot.addresses.values()].flatMap((of) => [...of.values()]));
+  const copies = backendsByRoute(
+    [...snapshot.addresses.values()].flatMap((of) => [...of.values()]),
+  );
   const findCertificate = certificateFinder(snapshot.credentials, now);
   const circumstances = { now, whyNoOrder: whyNoOrder(snapshot, proxies) };
   const records = [...snapshot.routes.values()].sort((a, b) => (a.host < b.host ? -1 : 1));
@@ -103,16 +107,16 @@ function candidatesIn({ files, units }: ClusterSnapshot): string[] {
 function countCopies(
   { units }: ClusterSnapshot,
   uses: readonly { readonly unit: string }[],
-  copies: readonly RouteCopy[],
+  copies: readonly RouteBackend[],
 ): Pick<RouteStatus, 'units' | 'up' | 'wanted' | 'copies'> {
   const placed = new Set(copies.map(({ unit }) => unit));
   const all = [...new Set([...placed, ...uses.map(({ unit }) => unit)])];
   const unplaced = all.filter(
     (unit) => !placed.has(unit) && units.get(unit)?.desiredState === 'launched',
   );
-  const table = new Set(tableOf(copies));
+  const table = new Set(activeBackends(copies));
   return {
-    units: [...new Set(all.map(groupNameOf))].sort(),
+    units: [...new Set(all.map(templateOrName))].sort(),
     up: copies.filter(({ isUp }) => isUp).length,
     wanted: copies.length + unplaced.length,
     copies: copies
@@ -146,7 +150,7 @@ function hasLoaded(
 function withLag(proxy: ProxyStatus, routes: readonly RouteStatus[]): ProxyStatus {
   const lacked = routes.filter(({ servedBy }) => !servedBy.includes(proxy.machine));
   if (lacked.length === 0 || proxy.notes.length > 0) return proxy;
-  const hosts = some([...new Set(lacked.map(({ host }) => host))]);
+  const hosts = shortList([...new Set(lacked.map(({ host }) => host))]);
   const note = `The proxy on ${proxy.machine} has not yet loaded the last change of ${hosts}.`;
   return { ...proxy, notes: [note] };
 }
@@ -161,13 +165,13 @@ function whyNoEntry(proxy: ProxyUnit | null): string {
 }
 
 function whyNoOrder(snapshot: ClusterSnapshot, proxies: readonly ProxyStatus[]): string {
-  if (isHeld(snapshot.restore)) return 'None is ordered during the hold after a restore.';
+  if (isRestorePending(snapshot.restore)) return 'None is ordered during the hold after a restore.';
   if (snapshot.leader === null) return 'There is no leader to order one.';
   const present = proxies.filter(({ state }) => state !== 'absent').map(({ machine }) => machine);
   if (present.length === 0) return 'The order waits for a proxy.';
   const { acme } = snapshot;
   const late = present.filter((id) => snapshot.proxies.get(id)?.thumbprint !== acme?.thumbprint);
   return acme !== null && late.length > 0
-    ? `The order waits until the proxy on ${some(late)} can answer the CA.`
+    ? `The order waits until the proxy on ${shortList(late)} can answer the CA.`
     : 'The leader has not asked the CA yet.';
 }

@@ -2,18 +2,18 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '../recovery/server-health.ts';
 import type { ServerHealth } from '../recovery/server-health.ts';
 import {
-  countVotes,
+  quorumStatusOf,
   hasStoppedMember,
   isMemberDown,
   lostAddressRemedy,
   noMajorityRemedy,
   stoppedMemberRemedy,
-  votesPhrase,
+  describeQuorum,
 } from '../recovery/servers.ts';
-import type { SeenServer } from '../recovery/servers.ts';
+import type { SurveyedServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
-import { planTurn } from './maintenance-turn.ts';
+import { planMaintenanceTurn } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
 export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: string): boolean {
@@ -26,7 +26,7 @@ export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: stri
 export const findDownServers: CauseFinder = (evidence) => {
   const { survey, snapshot } = evidence;
   if (survey === undefined) return [];
-  const votes = countVotes(survey);
+  const votes = quorumStatusOf(survey);
   return survey.servers.flatMap((server) => {
     const { machine, name, address, health } = server;
     const why = whyDown(server, evidence);
@@ -35,7 +35,7 @@ export const findDownServers: CauseFinder = (evidence) => {
     return {
       subject: machine ?? address,
       title: `The server ${name} is down`,
-      why: `${why}\n${votesPhrase(votes)}.`,
+      why: `${why}\n${describeQuorum(votes)}.`,
       remedy: remedyOf(server, snapshot, votes.hasLeader),
       machines: machine === null ? [] : [machine],
     };
@@ -43,7 +43,7 @@ export const findDownServers: CauseFinder = (evidence) => {
 };
 
 /** Explains why a server is down. A missing report is no proof, as an older musterd writes none. */
-function whyDown(server: SeenServer, { survey, snapshot }: CauseEvidence): string | null {
+function whyDown(server: SurveyedServer, { survey, snapshot }: CauseEvidence): string | null {
   const { member, address } = server;
   if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
   if (!isMemberDown(member, survey?.servers ?? [])) return null;
@@ -51,11 +51,11 @@ function whyDown(server: SeenServer, { survey, snapshot }: CauseEvidence): strin
   return `Its etcd at ${address} ${how}.`;
 }
 
-function runs({ machine, health }: SeenServer, { machines }: ClusterSnapshot): boolean {
+function runs({ machine, health }: SurveyedServer, { machines }: ClusterSnapshot): boolean {
   return health !== null || machines.has(machine ?? '');
 }
 
-function remedyOf(server: SeenServer, snapshot: ClusterSnapshot, hasLeader: boolean): string {
+function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: boolean): string {
   const { machine, member, health } = server;
   if (!hasLeader && !hasStoppedMember(server)) return noMajorityRemedy;
   if (health?.member === null) return stoppedMemberRemedy;
@@ -143,7 +143,7 @@ const nouns = { restart: 'restart', defragment: 'defragmentation' } as const;
 export function findStuckEtcdMaintenance({ snapshot, survey }: CauseEvidence): CauseFinding[] {
   if (survey === undefined) return [];
   const { servers } = survey;
-  const plan = planTurn({ snapshot, servers, leaving: new Map() }, false);
+  const plan = planMaintenanceTurn({ snapshot, servers, leaving: new Map() }, false);
   return servers.flatMap(({ machine, name, health }): CauseFinding[] => {
     if (machine === null) return [];
     const about = { subject: machine, machines: [machine] };

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { maxTimerSkewMs } from '../model/timer.ts';
 import type { TimerHistory } from '../model/timer.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
 /**
  * Merges the machines' reports of a timer into its stored history. Null if there is none.
@@ -15,7 +15,7 @@ export function timerHistory(
   known: TimerHistory | undefined = snapshot.timers.get(name),
 ): TimerHistory | null {
   const unit = snapshot.units.get(name);
-  if (unit === undefined || storedFacts(snapshot, name, unit.hash).isGlobal) return null;
+  if (unit === undefined || unitFactsIn(snapshot, name, unit.hash).isGlobal) return null;
   const incarnation = unit.createRevision;
   const copies = snapshot.assignments.get(name);
   // A kept copy may have no assignment, and only it knows the triggers since the backup.

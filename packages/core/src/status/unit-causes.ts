@@ -1,14 +1,14 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
-import { failureText } from '../model/exit-status.ts';
-import { hasRunFailed } from '../model/timer.ts';
+import { formatUnitFailure } from '../model/exit-status.ts';
+import { hasTimerRunFailed } from '../model/timer.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import type { Several } from '../runtime/group-by.ts';
-import { some } from '../text/first-few.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
-import { groupNameOf, templateOf } from '../unit-file/unit-name.ts';
+import type { NonEmptyArray } from '../runtime/group-by.ts';
+import { shortList } from '../text/first-few.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import type { Condition } from './condition.ts';
-import { explainedFailure, failedChangePhrase, needsAttention } from './failure-phrases.ts';
+import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { CauseFinder, CopyState } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
@@ -35,8 +35,8 @@ export function finderForCondition(
       const isUndated = ['flapping', 'restarting', 'unhealthy'].includes(condition);
       return {
         subject,
-        title: `${clause(unit, units.length, verbs)} on ${some(machines, 2)}`,
-        why: explainedFailure(first) ?? '',
+        title: `${clause(unit, units.length, verbs)} on ${shortList(machines, 2)}`,
+        why: explainFailure(first) ?? '',
         // Java ends with 128 + SIGTERM after an orderly stop.
         ...(first.exit?.status === 143 && {
           remedy:
@@ -68,7 +68,7 @@ export const findNewlySkipped: CauseFinder = ({ snapshot: { assignments, states 
   copies.flatMap(({ unit, machine, condition, since }) => {
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
-    const [title, why] = [`${unit} is skipped on ${machine}`, failedChangePhrase(state)];
+    const [title, why] = [`${unit} is skipped on ${machine}`, describeFailedOutcome(state)];
     return { subject: `${unit} ${machine}`, title, why, units: [unit], machines: [machine], since };
   });
 
@@ -99,8 +99,8 @@ export function awaitedAbsentMachine(
 function alike<T extends { readonly unit: string }>(
   items: readonly T[],
   kindOf: (item: T) => string,
-): [string, Several<T>][] {
-  const groups = groupBy(items, (item) => `${groupNameOf(item.unit)} ${kindOf(item)}`);
+): [string, NonEmptyArray<T>][] {
+  const groups = groupBy(items, (item) => `${templateOrName(item.unit)} ${kindOf(item)}`);
   return [...groups].sort(([, a], [, b]) => b.length - a.length);
 }
 
@@ -117,13 +117,14 @@ export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
   const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
     const unit = snapshot.units.get(timer);
     const run = timerHistory(snapshot, timer, now)?.run;
-    if (unit?.desiredState !== 'launched' || run === undefined || !hasRunFailed(run)) return [];
-    const { triggered, isDelay } = storedFacts(snapshot, timer, unit.hash);
+    if (unit?.desiredState !== 'launched' || run === undefined || !hasTimerRunFailed(run))
+      return [];
+    const { triggered, isDelay } = unitFactsIn(snapshot, timer, unit.hash);
     const job = triggered ?? timer;
     // A timer that only delays a start fires again on the next machine, so no run is lost.
     return shown.has(job) || (isDelay && run.result === 'unknown') ? [] : [{ ...run, job }];
   });
-  return [...groupBy(failed, ({ job }) => groupNameOf(job))].map(([subject, group]) => {
+  return [...groupBy(failed, ({ job }) => templateOrName(job))].map(([subject, group]) => {
     const [{ job, result, exit = null, machine, at }] = group;
     const units = [...new Set(group.map((each) => each.job))];
     const what = units.length === 1 ? job : `${units.length} instances of ${subject}`;
@@ -133,7 +134,7 @@ export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
       title: `The last run of ${what} has ${isUnknown ? 'an unknown result' : 'failed'}`,
       why: isUnknown
         ? `${machine} has not reported its end, and it is not repeated.`
-        : `${failureText(job, result, exit)} on ${machine}`,
+        : `${formatUnitFailure(job, result, exit)} on ${machine}`,
       remedy: `Wait for the next run, or start one now: musterctl run ${job}`,
       units,
       machines: [...new Set(group.map((each) => each.machine))],

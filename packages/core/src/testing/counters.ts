@@ -1,7 +1,7 @@
-import type { UnitCounters } from '../model/usage.ts';
+import type { CgroupCounters } from '../model/usage.ts';
 
 /** Returns the counters of a unit of which everything is measured. */
-export function countersOf(unit: string, changes: Partial<UnitCounters> = {}): UnitCounters {
+export function countersOf(unit: string, changes: Partial<CgroupCounters> = {}): CgroupCounters {
   return {
     unit,
     cpuSeconds: 1.5,

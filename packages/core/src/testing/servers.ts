@@ -1,9 +1,9 @@
-import type { MemberHealth, ServerHealth } from '../recovery/server-health.ts';
-import type { SeenMember, SeenServer } from '../recovery/servers.ts';
+import type { EtcdMemberHealth, ServerHealth } from '../recovery/server-health.ts';
+import type { SurveyedEtcdMember, SurveyedServer } from '../recovery/servers.ts';
 
 export const mebi = 2 ** 20;
 
-export const wellMember: MemberHealth = {
+export const wellMember: EtcdMemberHealth = {
   version: '3.5.30',
   isLearner: false,
   databaseBytes: 12 * mebi,
@@ -36,9 +36,9 @@ export function healthOf(n: number, more: Partial<ServerHealth> = {}): ServerHea
 /** The same server as another one sees it. */
 export function seenServer(
   n: number,
-  member: Partial<SeenMember> = {},
-  more: Partial<SeenServer> = {},
-): SeenServer {
+  member: Partial<SurveyedEtcdMember> = {},
+  more: Partial<SurveyedServer> = {},
+): SurveyedServer {
   const health = healthOf(n);
   const { version, isLearner, databaseBytes } = wellMember;
   return {

@@ -8,7 +8,7 @@ export function firstFewSentences<T>(items: readonly T[], sentence: (item: T) =>
 }
 
 /** Joins names with commas, and abbreviates a long list as `a, b, c and 24 more`. */
-export function some(names: readonly string[], shown = 3): string {
+export function shortList(names: readonly string[], shown = 3): string {
   if (names.length <= shown + 1) return names.join(', ');
   return `${names.slice(0, shown).join(', ')} and ${names.length - shown} more`;
 }

@@ -1,8 +1,8 @@
-import { groupReasons, groupText, summarizeRefusals } from './group-reasons.ts';
+import { groupByReason, reasonGroupText, summarizeRefusals } from './group-reasons.ts';
 
 test('the most frequent reason comes first, then the order is alphabetical', () => {
   const items = ['b', 'a', 'c', 'c'].map((reason, i) => ({ reason, i }));
-  expect(groupReasons(items)).toEqual([
+  expect(groupByReason(items)).toEqual([
     {
       reason: 'c',
       isMixed: false,
@@ -21,13 +21,13 @@ test('reasons that differ only in numbers and machine ids are one group', () => 
     (reason) => ({ reason }),
   );
   items.push({ reason: `it ends on ${'b2'.repeat(16)}` });
-  const groups = groupReasons(items);
+  const groups = groupByReason(items);
   expect(groups.map(({ isMixed, items: { length } }) => [isMixed, length])).toEqual([
     [true, 2],
     [true, 2],
     [false, 1],
   ]);
-  expect(groups.map(groupText)).toEqual([
+  expect(groups.map(reasonGroupText)).toEqual([
     `it ends on ${'1a'.repeat(16)}, or the like`,
     'web@1 is there, or the like',
     'x1',

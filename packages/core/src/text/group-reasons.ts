@@ -10,7 +10,7 @@ interface ReasonGroup<T> {
 }
 
 /** Groups items by reason, and sorts the groups by descending size and then by reason. */
-export function groupReasons<T extends { readonly reason: string }>(
+export function groupByReason<T extends { readonly reason: string }>(
   items: readonly T[],
 ): ReasonGroup<T>[] {
   const groups = groupBy(items, ({ reason }) => reason.replace(/\b[0-9a-f]{32}\b|\d+/g, '#'));
@@ -23,7 +23,7 @@ export function groupReasons<T extends { readonly reason: string }>(
 }
 
 /** Returns one reason for the whole group. */
-export function groupText({ reason, isMixed }: Omit<ReasonGroup<unknown>, 'items'>): string {
+export function reasonGroupText({ reason, isMixed }: Omit<ReasonGroup<unknown>, 'items'>): string {
   return isMixed ? `${reason}, or the like` : reason;
 }
 
@@ -32,11 +32,11 @@ export function groupText({ reason, isMixed }: Omit<ReasonGroup<unknown>, 'items
  * wants az=b, the machine has az=a; 3 more for other reasons`
  */
 export function summarizeRefusals(refusals: readonly { readonly reason: string }[]): string {
-  const [first] = groupReasons(refusals);
+  const [first] = groupByReason(refusals);
   if (first === undefined) return '';
   const { length } = first.items;
   const others = refusals.length - length;
   const machines = length === 1 ? '1 machine' : `${length} machines`;
   const rest = others === 0 ? '' : `; ${others} more for other reasons`;
-  return `${machines}: ${groupText(first)}${rest}`;
+  return `${machines}: ${reasonGroupText(first)}${rest}`;
 }

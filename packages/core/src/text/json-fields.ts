@@ -9,9 +9,9 @@ export type Parsed<T> =
 type Some<Name extends string, T> = { [Key in Name]?: T } | undefined;
 
 /** Parses a record. Anything that `read` refuses becomes a result of type `malformed`. */
-export function parseRecord<T>(json: string, read: (fields: Fields) => T): Parsed<T> {
+export function parseRecord<T>(json: string, read: (fields: JsonFields) => T): Parsed<T> {
   try {
-    return { type: 'parsed', record: read(new Fields(parseJson(json), '')) };
+    return { type: 'parsed', record: read(new JsonFields(parseJson(json), '')) };
   } catch (error) {
     if (error instanceof Malformed) return { type: 'malformed', problem: error.message };
     throw error;
@@ -34,7 +34,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
  * Reads the fields of one JSON object and checks their types. Every method throws {Malformed}. A
  * schema library is not faster: the 40,000 records of a large cluster take 0.2 s to 0.3 s.
  */
-export class Fields {
+export class JsonFields {
   readonly #values: Record<string, unknown>;
   readonly #path: string;
 
@@ -68,7 +68,7 @@ export class Fields {
   }
 
   /** Reads an optional nested object with `read`, and returns it under the same name. */
-  optionalPart<Name extends string, T>(name: Name, read: (f: Fields) => T): Some<Name, T> {
+  optionalPart<Name extends string, T>(name: Name, read: (f: JsonFields) => T): Some<Name, T> {
     if (this.#values[name] === undefined) return undefined;
     return this.#optional([name], () => read(this.object(name)));
   }
@@ -153,11 +153,11 @@ export class Fields {
     return found;
   }
 
-  object(name: string): Fields {
-    return new Fields(this.#values[name], this.#at(name));
+  object(name: string): JsonFields {
+    return new JsonFields(this.#values[name], this.#at(name));
   }
 
-  optionalObject(name: string): Fields | undefined {
+  optionalObject(name: string): JsonFields | undefined {
     return this.#values[name] === undefined ? undefined : this.object(name);
   }
 
@@ -176,18 +176,18 @@ export class Fields {
   }
 
   /** Reads an object of objects into a map, converting each value with `read`. */
-  map<T>(name: string, read: (fields: Fields) => T): ReadonlyMap<string, T> {
+  map<T>(name: string, read: (fields: JsonFields) => T): ReadonlyMap<string, T> {
     return new Map(this.object(name).each(read));
   }
 
-  objects(name: string): Fields[] {
+  objects(name: string): JsonFields[] {
     const value = this.#values[name];
     if (!Array.isArray(value)) throw this.#wrong(name, 'a list');
-    return value.map((item: unknown, i) => new Fields(item, `${this.#at(name)}[${i}]`));
+    return value.map((item: unknown, i) => new JsonFields(item, `${this.#at(name)}[${i}]`));
   }
 
   /** Reads each field of this object, which has to be an object itself. */
-  each<T>(read: (fields: Fields) => T): [string, T][] {
+  each<T>(read: (fields: JsonFields) => T): [string, T][] {
     return this.#names().map((key) => [key, read(this.object(key))]);
   }
 

@@ -1,5 +1,5 @@
 /** Escapes characters with which a text could move the cursor, hide itself or change its order. */
-export function printable(text: string): string {
+export function escapeControls(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
     if (character === '\t') return '\\t';
     if (character === '\n') return '\\n';

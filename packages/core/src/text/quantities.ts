@@ -1,5 +1,5 @@
 /** An absolute amount of a resource, or a share of what the machine has. */
-export type Amount =
+export type ResourceAmount =
   | { readonly type: 'count'; readonly count: number }
   /** A share of the machine's total, in ten-thousandths. */
   | { readonly type: 'share'; readonly permyriad: number };
@@ -50,7 +50,7 @@ export function parsePermyriad(text: string): number | null {
 }
 
 /** Parses bytes, or a percentage up to 100. Null if invalid. */
-export function parseByteAmount(text: string): Amount | null {
+export function parseByteAmount(text: string): ResourceAmount | null {
   const permyriad = parsePermyriad(text);
   if (permyriad !== null) return permyriad <= 10_000 ? { type: 'share', permyriad } : null;
   const count = parseBytes(text);
@@ -58,7 +58,7 @@ export function parseByteAmount(text: string): Amount | null {
 }
 
 /** Parses a whole number, or a percentage up to 100. Null if invalid. */
-export function parseCountAmount(text: string): Amount | null {
+export function parseCountAmount(text: string): ResourceAmount | null {
   return /[%‰‱]$|^\d{1,15}$/.test(text) ? parseByteAmount(text) : null;
 }
 

@@ -23,7 +23,7 @@ const uncounted = new Set(['space', 'comment', 'newline', 'scalar', 'doc-mode', 
  * of memory for each word, and a stack frame for each level. Reading stops at the first limit.
  * @param maxWords - how many keys, values and signs such as `:` and `,` the text may have
  */
-export function yamlExcess(yaml: YamlReader, text: string, maxWords: number): string | null {
+export function yamlLimitProblem(yaml: YamlReader, text: string, maxWords: number): string | null {
   const parser = new yaml.Parser();
   let [lines, words, size] = [0, 0, 0];
   for (const token of new yaml.Lexer().lex(text)) {
@@ -43,7 +43,7 @@ export function yamlExcess(yaml: YamlReader, text: string, maxWords: number): st
 }
 
 /** Resolves all YAML aliases in one pass. The library would search the document for each one. */
-export function aliasTargets<Document, Node extends { readonly anchor?: string }>(
+export function yamlAliasTargets<Document, Node extends { readonly anchor?: string }>(
   yaml: YamlWalker<Document, Node>,
   document: Document,
 ): Map<unknown, Node> {

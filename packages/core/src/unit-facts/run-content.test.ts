@@ -1,7 +1,7 @@
 import { confineUnit } from '../confinement/confine-unit.ts';
-import type { Run } from '../model/job-run.ts';
+import type { JobRun } from '../model/job-run.ts';
 import type { ProjectRevision } from '../model/project.ts';
-import { runContentOf } from './run-content.ts';
+import { jobRunContentHash } from './run-content.ts';
 import { factsOf } from './unit-facts.ts';
 
 const unit = 'shop-migrate.service';
@@ -21,7 +21,7 @@ const first = job('v1', 8009);
 const { jobContent, ownContent } = factsOf(unit, first);
 const revision = { units: new Map([[unit, { hash: 'first' }]]) } as unknown as ProjectRevision;
 
-test.each<[string, Partial<Run>, [number, ProjectRevision][]]>([
+test.each<[string, Partial<JobRun>, [number, ProjectRevision][]]>([
   ['of this version', { ownContent: ownContent ?? '' }, []],
   ['of an older version', {}, [[1, revision]]],
 ])(
@@ -40,7 +40,7 @@ test.each<[string, Partial<Run>, [number, ProjectRevision][]]>([
     };
     const [wider, next] = [factsOf(unit, job('v1', 8019)), factsOf(unit, job('v2', 8009))];
     expect(wider.jobContent).not.toBe(jobContent);
-    expect(runContentOf(records, unit, wider)).toBe(jobContent);
-    expect(runContentOf(records, unit, next)).toBe(next.jobContent);
+    expect(jobRunContentHash(records, unit, wider)).toBe(jobContent);
+    expect(jobRunContentHash(records, unit, next)).toBe(next.jobContent);
   },
 );

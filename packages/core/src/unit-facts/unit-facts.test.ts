@@ -1,4 +1,4 @@
-import { factsOf, forgetFacts, storedFacts } from './unit-facts.ts';
+import { factsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts.ts';
 
 test.each(['[Service]\nMemoryMax=1G\n', '[X-Fleet]\nMemoryReservation=%iG\n'])(
   'an instance reserves the same whichever was read before it: %j',
@@ -6,8 +6,8 @@ test.each(['[Service]\nMemoryMax=1G\n', '[X-Fleet]\nMemoryReservation=%iG\n'])(
     const alone = factsOf('a@2.service', text).needs;
     expect(alone).toHaveLength(1);
     const view = { files: new Map([['hash', text]]) };
-    expect(storedFacts(view, 'a@1.service', 'hash').needs).toHaveLength(1);
-    expect(storedFacts(view, 'a@2.service', 'hash').needs).toEqual(alone);
+    expect(unitFactsIn(view, 'a@1.service', 'hash').needs).toHaveLength(1);
+    expect(unitFactsIn(view, 'a@2.service', 'hash').needs).toEqual(alone);
   },
 );
 
@@ -15,7 +15,7 @@ test('units that share a file get the facts for their own names', () => {
   const text = '[Unit]\nAfter=db@%i.service log.service\n[Service]\nLoadCredential=key-%i\n';
   const view = { files: new Map([['hash', text]]) };
   const read = (name: string) => {
-    const { order, credentials, isOneshot } = storedFacts(view, name, 'hash');
+    const { order, credentials, isOneshot } = unitFactsIn(view, name, 'hash');
     return [order.after, credentials.map((each) => each.name), isOneshot];
   };
   expect(read('a@1.service')).toEqual([['db@1.service', 'log.service'], ['key-1'], true]);
@@ -42,13 +42,13 @@ test.each([undefined, null, '[X-Fleet\nGlobal=true\nSticky=yes\nMemoryReservatio
 
 test('a stored file is parsed once, also if it was missing at first', () => {
   const view = { files: new Map<string, string>() };
-  const read = () => storedFacts(view, 'a.service', 'hash').requirements;
+  const read = () => unitFactsIn(view, 'a.service', 'hash').requirements;
   expect(read().isGlobal).toBe(false);
   view.files.set('hash', '[X-Fleet]\nGlobal=true\n');
   const first = read();
   expect(first.isGlobal).toBe(true);
   expect(read()).toBe(first);
-  forgetFacts(view);
+  clearUnitFactsCache(view);
   expect(read()).not.toBe(first);
   expect(read()).toEqual(first);
 });

@@ -1,27 +1,27 @@
-import { readMark } from '../confinement/mark.ts';
+import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { boundSources, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
-import type { BoundSource } from '../files/tree-lines.ts';
+import { sourcesWithDigests, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
+import type { SourceWithDigest } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isTrigger, triggeredCompanion } from '../options/companions.ts';
 import { readUnitNames } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
-import type { Need } from '../options/resources.ts';
+import type { ResourceNeed } from '../options/resources.ts';
 import type { UnitRouting } from '../options/routing.ts';
-import { isOneshot, mayEnd } from '../options/service-type.ts';
+import { isOneshot, mayEndNormally } from '../options/service-type.ts';
 import { localDataMounts } from '../options/sticky.ts';
-import { runtimeHash } from '../unit-file/compare.ts';
+import { runtimeOptionsHash } from '../unit-file/compare.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { NamedCredential } from '../unit-file/named-credentials.ts';
-import { optionValues, parseIfValid } from '../unit-file/parser.ts';
+import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
 /** The properties of a unit file that can only be had by parsing it. */
 interface Reading {
   readonly requirements: Requirements;
   readonly credentials: readonly NamedCredential[];
-  readonly trees: readonly BoundSource[];
+  readonly trees: readonly SourceWithDigest[];
   readonly data: readonly string[];
   readonly jobContent: string | null;
   readonly ownContent: string | null;
@@ -52,7 +52,7 @@ export function factsOf(name: string, text: string | null | undefined): UnitFact
 }
 
 /** Like `factsOf`, for a file in the snapshot. The parsed result is cached for each unit. */
-export function storedFacts(
+export function unitFactsIn(
   { files }: Pick<ClusterSnapshot, 'files'>,
   name: string,
   hash: string,
@@ -64,8 +64,8 @@ export function storedFacts(
   return new UnitFacts(name, { text, hash, cache });
 }
 
-/** Frees the cache of `storedFacts`, as after a rollout has read the files of all its units. */
-export function forgetFacts({ files }: Pick<ClusterSnapshot, 'files'>): void {
+/** Frees the cache of `unitFactsIn`, as after a rollout has read the files of all its units. */
+export function clearUnitFactsCache({ files }: Pick<ClusterSnapshot, 'files'>): void {
   caches.delete(files);
 }
 
@@ -154,7 +154,7 @@ export class UnitFacts {
   }
 
   /** The amounts that the unit reserves on its machine. */
-  get needs(): readonly Need[] {
+  get needs(): readonly ResourceNeed[] {
     const { text } = this.#source;
     if (!/^(?:Memory|CPU|Disk|Tasks)\w+=/m.test(text)) return [];
     // Instances share a cache entry, unless an amount has a specifier or a continuation line.
@@ -168,7 +168,7 @@ export class UnitFacts {
   }
 
   /** The unit's `Files=` sources with their trees, for all architectures. */
-  get trees(): readonly BoundSource[] {
+  get trees(): readonly SourceWithDigest[] {
     if (!mayHaveTrees(this.#source.text)) return [];
     return this.#read(this.#name.replace(/@.+\./, '@.')).trees;
   }
@@ -228,7 +228,7 @@ const repetitions = [
 ];
 
 function read(name: string, text: string): Reading {
-  const file = parseIfValid(text) ?? { options: [] };
+  const file = tryParseUnitFile(text) ?? { options: [] };
   const unitsIn = (option: string): string[] =>
     optionValues(file, 'Unit', option).flatMap((value) =>
       expandSpecifiers(value, name).split(/\s+/),
@@ -237,15 +237,15 @@ function read(name: string, text: string): Reading {
   const isJob = name.endsWith('.service') && isOneshot(file);
   const hasTrees = file.options.some(({ section }) => section === filesSection);
   const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
-  const mark = options && readMark(text);
+  const mark = options && readConfinedMark(text);
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
-    trees: hasTrees ? (boundSources(file) ?? []) : [],
+    trees: hasTrees ? (sourcesWithDigests(file) ?? []) : [],
     data: localDataMounts(file, name).map(({ source }) => source),
-    jobContent: options && runtimeHash({ options }),
-    ownContent: mark && runtimeHash(withoutSandbox(mark.project, { options })),
-    endsWhenDone: mayEnd(file),
+    jobContent: options && runtimeOptionsHash({ options }),
+    ownContent: mark && runtimeOptionsHash(withoutSandbox(mark.project, { options })),
+    endsWhenDone: mayEndNormally(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),
     triggered: isTrigger(name) ? (triggeredCompanion(file, name)?.unit ?? null) : null,

@@ -23,14 +23,14 @@ interface ChangedOption {
  * `ListenDatagram=`).
  */
 export function needsRestart(before: UnitFile, after: UnitFile): boolean {
-  return runtimeHash(before) !== runtimeHash(after);
+  return runtimeOptionsHash(before) !== runtimeOptionsHash(after);
 }
 
 /** `Ports=auto` sets $PORT, so it needs a restart. Other `Ports=` values only affect placement. */
 const autoOption = { section: 'X-Fleet', name: 'Ports', value: 'auto' };
 
 /** Returns a hash that changes exactly if the change of the file needs a restart. */
-export function runtimeHash(file: UnitFile): string {
+export function runtimeOptionsHash(file: UnitFile): string {
   const options = runtimeOptions(file);
   return hashUnitFile({ options: hasAutoPort(file) ? [...options, autoOption] : options });
 }

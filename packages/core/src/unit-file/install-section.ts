@@ -22,7 +22,7 @@ interface InstallSection extends UnitFileFindings {
 }
 
 /** The values of the specifiers `%H`, `%l` and `%m`. */
-export interface MachineNames {
+export interface MachineSpecifiers {
   readonly hostname: string;
   readonly machineId: string;
 }
@@ -36,7 +36,7 @@ export interface MachineNames {
 export function readInstallSection(
   file: UnitFile,
   name: string,
-  machine: MachineNames | null,
+  machine: MachineSpecifiers | null,
 ): InstallSection {
   const links = new Map<string, InstallLink>();
   const problems: string[] = [];
@@ -103,7 +103,7 @@ type Expanded =
   | { readonly type: 'unknown' }
   | { readonly type: 'unsupported'; readonly specifier: string };
 
-function expand(word: string, name: string, machine: MachineNames | null): Expanded {
+function expand(word: string, name: string, machine: MachineSpecifiers | null): Expanded {
   const { stem, prefix, instance, isTemplate } = parseUnitName(name);
   const specifiers: Readonly<Record<string, string | null>> = {
     '%n': isTemplate ? null : name,

@@ -34,7 +34,7 @@ interface LogicalLine {
  */
 export function parseUnitFile(text: string): UnitFile {
   const options: UnitOption[] = [];
-  for (const { section, name, value } of locateOptions(text))
+  for (const { section, name, value } of optionsWithLineNumbers(text))
     options.push({ section, name, value });
   return { options: [...groupBy(options, sectionOf).values()].flat() };
 }
@@ -43,7 +43,9 @@ export function parseUnitFile(text: string): UnitFile {
  * Yields the options in the order of the file, each with its line number, from 1.
  * @throws {UnitFileSyntaxError} when the iteration reaches the error
  */
-export function* locateOptions(text: string): Generator<UnitOption & { readonly line: number }> {
+export function* optionsWithLineNumbers(
+  text: string,
+): Generator<UnitOption & { readonly line: number }> {
   let section: string | null = null;
   let size = 0;
   for (const logical of logicalLines(text)) {
@@ -271,7 +273,7 @@ function excerpt(text: string): string {
 }
 
 /** Parses a stored file. Null if it is missing or has a syntax error, which others report. */
-export function parseIfValid(text: string | null | undefined): UnitFile | null {
+export function tryParseUnitFile(text: string | null | undefined): UnitFile | null {
   try {
     return text == null ? null : parseUnitFile(text);
   } catch (error) {

@@ -10,7 +10,7 @@ interface NameAndValue {
 export const maxUnitFileBytes = 512 * 1024;
 
 /** The maximum number of units in one request, which also limits how many musterctl reads. */
-export const maxUnitsAtOnce = 100_000;
+export const maxUnitsPerRequest = 100_000;
 
 const totals = {
   /** This limit bounds memory, as parsed options stay in memory until all files are read. */
@@ -29,7 +29,7 @@ export function optionSize({ name, value }: NameAndValue): number {
 }
 
 /** Enforces a limit on the total number and size of the options in one command or request. */
-export class OptionTotal {
+export class OptionSizeLimiter {
   readonly #limits: (typeof totals)[keyof typeof totals];
   #options = 0;
   #bytes = 0;

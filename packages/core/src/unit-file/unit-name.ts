@@ -71,7 +71,7 @@ export function templateOf(name: string): string | null {
 }
 
 /** Returns the template of an instance, or else the unit's own name. */
-export function groupNameOf(unit: string): string {
+export function templateOrName(unit: string): string {
   return templateOf(unit) ?? unit;
 }
 

@@ -1,4 +1,4 @@
-import { parseWindow, windowPeriodAt, windowState } from './window.ts';
+import { parseUpdateWindow, windowPeriodAt, windowState } from './window.ts';
 
 test.each([
   ['Sat 02:00/4h Europe/Berlin', '2026-12-24T12:00', '2026-12-26T01:00', '2026-12-26T05:00'],
@@ -24,7 +24,7 @@ test.each([
   ['Sun 02:30/15min Europe/Berlin', '2026-10-25T01:35', '2026-11-01T01:30', '2026-11-01T01:45'],
   ['Sun 04:00/1h Europe/Berlin', '2026-10-24T00:00', '2026-10-25T03:00', '2026-10-25T04:00'],
 ])('%s, asked at %s UTC, is from %s until %s', (text, at, ...expected) => {
-  const window = parseWindow(text);
+  const window = parseUpdateWindow(text);
   if (typeof window === 'string') throw new Error(window);
   const { start, end } = windowPeriodAt(window, Date.parse(`${at}Z`));
   expect([start, end].map((ms) => new Date(ms).toISOString().slice(0, 16))).toEqual(expected);
@@ -39,7 +39,7 @@ test.each([
   ['02:00/infinity', 'its length'],
   ['02:00/1h Europe/Nowhere', 'its time zone'],
 ])('refuses %s', (text, problem) => {
-  expect(parseWindow(text)).toContain(problem);
+  expect(parseUpdateWindow(text)).toContain(problem);
 });
 
 test('the state follows a clock that jumps in either direction', () => {

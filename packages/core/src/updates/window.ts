@@ -22,7 +22,7 @@ const dayMs = 86_400_000;
  * Parses `[DAYS] HH:MM/LENGTH [TIME-ZONE]`. Without days it is daily, and without a zone in UTC.
  * @returns the problem, as a phrase, if the text is no window
  */
-export function parseWindow(text: string): UpdateWindow | string {
+export function parseUpdateWindow(text: string): UpdateWindow | string {
   const [, dayList, hour, minute, length = '', timeZone = 'UTC'] =
     /^(?:([a-z,.-]+) +)?([01]?\d|2[0-3]):([0-5]\d)\/(\S+)(?: +(\S+))?$/i.exec(text.trim()) ?? [];
   if (hour === undefined) return 'it has to look like "Sat 02:00/4h Europe/Berlin"';
@@ -114,7 +114,7 @@ export function windowState(group: UpdateGroup, at: number): WindowState {
   if (group.window === undefined) return { isOpen: true, period: null, text: 'always open' };
   const last = known.get(group);
   if (last !== undefined && last.start <= at && at < last.end) return last.state;
-  const window = parseWindow(group.window);
+  const window = parseUpdateWindow(group.window);
   if (typeof window === 'string') return { isOpen: false, period: null, text: `closed: ${window}` };
   const period = windowPeriodAt(window, at);
   const isOpen = period.start <= at;

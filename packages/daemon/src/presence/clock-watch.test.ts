@@ -26,7 +26,7 @@ beforeEach(() => {
       },
       log: silentLog(),
       leader: async () => ({ machine: leader, apiUrl: 'https://leader' }),
-      timeAt: async () => (aheadMs.leader === null ? null : clock.now() + aheadMs.leader),
+      fetchServerTime: async () => (aheadMs.leader === null ? null : clock.now() + aheadMs.leader),
       onStep: () => (steps += 1),
       onSkew: (skew) => reports.push(skew),
     },

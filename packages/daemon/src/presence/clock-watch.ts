@@ -8,7 +8,7 @@ interface ClockWatchOptions {
   /** Reads the leader's record. Null if there is no leader. */
   readonly leader: () => Promise<Pick<Leader, 'machine' | 'apiUrl'> | null>;
   /** Asks an API for its time, in ms since the epoch. Null if it does not respond. */
-  readonly timeAt: (url: string) => Promise<number | null>;
+  readonly fetchServerTime: (url: string) => Promise<number | null>;
   /** Called when the wall clock of this machine was set. */
   readonly onStep: () => void;
   /** Called when `Machine.clockSkew` changes. */
@@ -70,7 +70,7 @@ async function measure(options: ClockWatchOptions): Promise<Measured | null> {
   if (leader?.machine === machine) return { leader: machine, aheadMs: 0 };
   if (leader === null || leader.apiUrl === null) return null;
   const began = clock.monotonic();
-  const time = await options.timeAt(leader.apiUrl);
+  const time = await options.fetchServerTime(leader.apiUrl);
   // A slow response, as after a pause of this process, is too stale to compare.
   if (time === null || clock.monotonic() - began > toleranceMs / 2) return null;
   return { leader: leader.machine, aheadMs: clock.now() - time };

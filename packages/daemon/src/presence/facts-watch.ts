@@ -1,7 +1,7 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { Clock, Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { readAddress } from '@muster/host';
+import { readMachineAddress } from '@muster/host';
 import type { MachineFacts } from '@muster/registry';
 
 interface FactsWatchOptions {
@@ -34,7 +34,7 @@ interface FactsSources {
 
 const system: FactsSources = {
   hostname,
-  address: readAddress,
+  address: readMachineAddress,
   hasAddress: (address) =>
     Object.values(networkInterfaces()).some((each) => each?.some((at) => at.address === address)),
 };

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { untilUnitsEnded } from '@muster/agent';
-import type { Agent, ShutdownEnd } from '@muster/agent';
+import { waitForUnitsAtShutdown } from '@muster/agent';
+import type { Agent, ShutdownWaitResult } from '@muster/agent';
 import { isDown, messageOf } from '@muster/core';
 import type { CheckpointStore, Clock, Log, Systemd } from '@muster/core';
 import type { Config } from '@muster/host';
@@ -39,7 +39,7 @@ interface Clocks {
 export async function waitForUnitsOnShutdown(
   parts: Clocks,
   leaving: Leaving,
-): Promise<ShutdownEnd> {
+): Promise<ShutdownWaitResult> {
   // With --dev, etcd stops together with musterd, so no other machine can take over the units.
   if (leaving.config.dev) return 'cancelled';
   // After `poweroff --force`, PID 1 kills all processes and answers no more requests.
@@ -56,7 +56,7 @@ export async function waitForUnitsOnShutdown(
     const onWait = ({ length }: readonly string[]): void => {
       status.text = `The machine shuts down: ${length} of its units are still up`;
     };
-    const end = await untilUnitsEnded({ systemd, clock: parts.clock, log, onWait });
+    const end = await waitForUnitsAtShutdown({ systemd, clock: parts.clock, log, onWait });
     await removeEndedCheckpoints(activeBefore, leaving);
     parts.stopDeadline.extend('The machine shuts down: its units are handed over');
     return end;
@@ -139,7 +139,7 @@ async function removeEndedCheckpoints(
 /** Tells the cluster whether the units run on or have ended. Never rejects. */
 export async function announceDeparture(
   { agent, registry, config, log }: Leaving,
-  end: ShutdownEnd,
+  end: ShutdownWaitResult,
 ): Promise<void> {
   // Units may still be running, so announce nothing. The leader moves them when the lease expires.
   if (registry.agent.session() === null || end === 'unknown') return;

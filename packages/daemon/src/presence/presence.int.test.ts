@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
-import { MemoryKnownStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
+import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
@@ -54,7 +54,7 @@ function suite(): void {
       machineId: id,
       clock: createClock(),
       log: createLog('error'),
-      knownStore: new MemoryKnownStore(),
+      knownStore: new MemoryIdentityStore(),
     });
     open.push(registry);
     return registry;

@@ -1,14 +1,14 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import type { MachineFacts, RegisterOptions, Registry } from '@muster/registry';
-import type { Admission } from '@muster/servers';
+import type { MachineAdmission } from '@muster/servers';
 
 interface RegistrationOptions {
   readonly presence: Pick<Registry['presence'], 'register'>;
   /** Returns the current record of this machine. */
   readonly machine: () => MachineFacts;
   readonly lease: Pick<RegisterOptions, 'ttlSeconds' | 'leaseStore'>;
-  readonly admission: Admission;
+  readonly admission: MachineAdmission;
   readonly clock: Clock;
   readonly log: Log;
   /** Called when another machine with the same machine-id is alive. Never rejects. */

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import { lostAddressProblem } from '@muster/host';
+import { lostAddressMessage } from '@muster/host';
 import type { SdNotifier } from './sd-notify.ts';
 
 /** The data for the line that `systemctl status musterd` shows. */
@@ -35,7 +35,7 @@ export function statusText(facts: StatusFacts): string {
   const { refusal = null, lostAddress, isRetiring = false } = facts;
   const parts: string[] = [];
   if (refusal !== null) parts.push(`refused: ${refusal}`);
-  if (lostAddress !== undefined) parts.push(lostAddressProblem(lostAddress));
+  if (lostAddress !== undefined) parts.push(lostAddressMessage(lostAddress));
   if (unitsWithoutStore !== null) {
     const which = `${countOf(unitsWithoutStore)} started as assigned before this boot`;
     parts.push(`etcd does not answer, ${which}`);

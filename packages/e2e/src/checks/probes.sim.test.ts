@@ -1,4 +1,4 @@
-import { countRestart, isActive } from '@muster/core';
+import { bumpRestartCounter, isActive } from '@muster/core';
 import type { StateReport } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
@@ -275,7 +275,7 @@ describe('a crash', () => {
   });
 
   test.each([
-    ['a restart', () => cluster.changeCounters(web, countRestart)],
+    ['a restart', () => cluster.changeCounters(web, bumpRestartCounter)],
     ['another file', () => cluster.write(web, file(`${forever}\n${always}`, 'Priority=1'))],
   ])('is forgotten with %s', async (_, change) => {
     await cluster.write(web, file(`${forever}\n${always}`, ''));

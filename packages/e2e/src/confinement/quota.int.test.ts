@@ -2,7 +2,7 @@
 import { applyProject } from '@muster/api';
 import { MusterError, wantedRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { EtcdStore, MemoryKnownStore, openRegistry } from '@muster/registry';
+import { EtcdStore, MemoryIdentityStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { Random } from '@muster/sim/random';
@@ -35,7 +35,7 @@ beforeAll(async () => {
       machineId,
       clock,
       log,
-      knownStore: new MemoryKnownStore(),
+      knownStore: new MemoryIdentityStore(),
     }),
   );
 });

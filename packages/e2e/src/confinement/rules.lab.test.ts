@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitName } from '@muster/core';
-import { checkMarkedText, confineUnit } from '@muster/core/confinement';
+import { verifyConfinedText, confineUnit } from '@muster/core/confinement';
 import { Lab, labSystems } from '@muster/lab/lab';
 import { Random } from '@muster/sim/random';
 import { fuzzedUnit, plainTexts } from './fuzzed-units.ts';
@@ -129,7 +129,7 @@ WorkingDirectory=%S/%N\nExecStart=sh -ec 'cp /bin/ls .; ./ls /var/lib >seen'`;
         const confined = confine(name, text);
         if (confined !== null && !parseUnitName(name).isTemplate) units.set(name, confined);
       }
-      expect([...units].flatMap(([name, text]) => checkMarkedText(name, text))).toEqual([]);
+      expect([...units].flatMap(([name, text]) => verifyConfinedText(name, text))).toEqual([]);
       const judged = await judge(units);
       expect(judged.filter(({ excess }) => excess.length > 0)).toEqual([]);
       expect(judged.length).toBeGreaterThan(unitsInRound / 2);

@@ -2,7 +2,7 @@
 // needs: postgresql haproxy root:trixie packaged-etcd
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { userOf } from '@muster/core/confinement';
+import { projectUserName } from '@muster/core/confinement';
 import { installation } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, labSystems, untilText } from '@muster/lab/lab';
 
@@ -69,7 +69,7 @@ describe.each(labSystems)('a confined shop on %s', (system) => {
   test('runs are in the sandbox, and there are at most two', async () => {
     const look = `sh -c 'test -t 0 && id -un; cat /proc/self/cgroup; ls /run /var/lib'`;
     const seen = await lab.sh(1, `script -qec "${asDeployer} run shop-db -- ${look}" /dev/null`);
-    expect(seen).toContain(userOf('shop'));
+    expect(seen).toContain(projectUserName('shop'));
     expect(seen).toContain('/confined.slice/confined-shop.slice/');
     expect(seen).not.toMatch(/credstore|dbus|dpkg/);
     const wait = `${asDeployer} run --nohup shop-db -- sleep infinity >/dev/null 2>&1 </dev/null &`;

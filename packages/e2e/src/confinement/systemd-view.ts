@@ -1,5 +1,5 @@
 import { parseUnitFile } from '@muster/core';
-import { quotaUseOf } from '@muster/core/confinement';
+import { quotaUsageOf } from '@muster/core/confinement';
 import type { Lab } from '@muster/lab/lab';
 
 /** The lines of `systemctl show`. */
@@ -85,7 +85,7 @@ const millisecondsOf = (words: readonly string[]): number =>
  */
 export function excessOf(name: string, text: string, view: View, plainView: View): string[] {
   const [seen, plain] = [wordsByProperty(view), wordsByProperty(plainView)];
-  const use = quotaUseOf(name, parseUnitFile(text));
+  const use = quotaUsageOf(name, parseUnitFile(text));
   const fits = (property: string): boolean => {
     const [words = [], usual = []] = [seen.get(property), plain.get(property)];
     if (name.endsWith('.service')) {

@@ -1,4 +1,4 @@
-import { countRestart, nameTable } from '@muster/core';
+import { bumpRestartCounter, buildHostNameTable } from '@muster/core';
 import type { MemoryStore, Watch } from '@muster/registry';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
@@ -86,7 +86,7 @@ async function drain(): Promise<void> {
   await machine.registry.units.writeMaintenance(machine.id, { task }, 0);
 }
 
-const restart = (name = unit): Promise<void> => cluster.changeCounters(name, countRestart);
+const restart = (name = unit): Promise<void> => cluster.changeCounters(name, bumpRestartCounter);
 
 test.each<[string, string, () => Promise<unknown>]>([
   ['a new file', 'restart', () => cluster.write(unit, withVersion(draining))],
@@ -371,7 +371,7 @@ describe('with a check', () => {
   /** Returns the copies to which `web.muster` leads. */
   function inName(): string[] {
     const { records } = cluster.machine(other).registry.addresses.snapshot();
-    return nameTable(records.values())
+    return buildHostNameTable(records.values())
       .filter(({ name }) => name === 'web.muster')
       .map(({ address }) => `${address.unit} ${address.machine}`);
   }

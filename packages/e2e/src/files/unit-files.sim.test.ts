@@ -1,6 +1,6 @@
 import { writeDrain } from '@muster/api';
-import { downloadPhrase, FilesNoSpaceError, makeManifest } from '@muster/core/files';
-import type { Manifest, UnitHost } from '@muster/core/files';
+import { describeDownload, FilesNoSpaceError, makeManifest } from '@muster/core/files';
+import type { Manifest, TreeMountHost } from '@muster/core/files';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeContainers } from '@muster/systemd';
@@ -19,7 +19,7 @@ const bind = ({ digest }: Manifest): string => `BindReadOnlyPaths=/store/${diges
 
 let cluster: MemoryCluster;
 let supply: FakeSupply;
-let atDestination: Awaited<ReturnType<UnitHost['look']>>;
+let atDestination: Awaited<ReturnType<TreeMountHost['look']>>;
 let isStatFailing: boolean;
 let mountPoint: string;
 
@@ -39,7 +39,7 @@ async function begin(machines = 1): Promise<void> {
     const written = new Map<string, string>();
     const write = machine.systemd.writeFile.bind(machine.systemd);
     machine.systemd.writeFile = (unit, file) => (written.set(unit, file.text), write(unit, file));
-    const unitHost: UnitHost = {
+    const unitHost: TreeMountHost = {
       isUserManager: false,
       specifiers: {},
       ownDirectories: [],
@@ -77,10 +77,10 @@ describe('a unit that runs with files', () => {
     let writes = 0;
     cluster.onCommit = (keys) => (writes += keys.filter((key) => key.includes('state/')).length);
     await cluster.clock.advance(12_000);
-    expect(downloadPhrase(await state())).toBe('fetching /opt/shop (12M of 31M)');
+    expect(describeDownload(await state())).toBe('fetching /opt/shop (12M of 31M)');
     expect([writes, jobs()]).toEqual([4, ['start']]);
     await cluster.clock.advance(20_000);
-    expect([jobs(), downloadPhrase(await state())]).toEqual([['start', 'restart'], null]);
+    expect([jobs(), describeDownload(await state())]).toEqual([['start', 'restart'], null]);
     expect(runsWith()).toContain(bind(large));
   });
 
@@ -284,7 +284,7 @@ test('a job with Once=yes runs again for other files, and only for them', async 
 test('a container gets a volume, and keeps its generated service through a pull', async () => {
   await begin();
   await cluster.write('web.service', web(v1, '', '[Container]\nImage=web:1\n'));
-  expect(downloadPhrase(await state())).toBe('pulling web:1');
+  expect(describeDownload(await state())).toBe('pulling web:1');
   await cluster.clock.advance(10_000);
   expect(runsWith()).toMatch(/Volume=\/store\/\w+:\/opt\/shop:ro,z\n.*ExecStart=/s);
 });

@@ -1,7 +1,7 @@
 // lab: 120 s
 // needs: root:podman
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { layoutOf, pathExpander, placeFiles } from '@muster/core/files';
+import { mountLayoutOf, pathExpander, addTreeMounts } from '@muster/core/files';
 import { Cluster } from '@muster/lab/cluster';
 import { countReloads, putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { labSystems, longLease } from '@muster/lab/lab';
@@ -196,7 +196,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
           'Files=dist:/tmp/shop',
         ),
       );
-      const placed = placeFiles(file, layoutOf(file, pathExpander(null)), {
+      const placed = addTreeMounts(file, mountLayoutOf(file, pathExpander(null)), {
         unit: 'own.service',
         treeAt: () => ({ digest: '', path: '/srv/dist' }),
         isUserManager: true,

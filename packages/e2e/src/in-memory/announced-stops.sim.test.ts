@@ -1,4 +1,4 @@
-import { countRestart } from '@muster/core';
+import { bumpRestartCounter } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const plain = '[Service]\nExecStart=/bin/sleep infinity\n';
@@ -32,7 +32,7 @@ async function restart(
     await publish(reports);
     written.push(`${reports.get('web.service')?.activeState} after ${systemd.asked.at(-1)?.type}`);
   };
-  await cluster.changeCounters('web.service', countRestart);
+  await cluster.changeCounters('web.service', bumpRestartCounter);
   return written;
 }
 

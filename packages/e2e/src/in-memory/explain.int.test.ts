@@ -9,7 +9,7 @@ import type { ApiClient } from '@muster/client';
 import type { Metadata } from '@muster/core';
 import { waitFor } from '@muster/lab/lab';
 import type { ExplanationBody } from '@muster/protocol';
-import { MemoryKnownStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
+import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -43,7 +43,7 @@ function open(machineId: string): Registry {
     machineId,
     clock,
     log: silent,
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   registries.push(registry);
   return registry;

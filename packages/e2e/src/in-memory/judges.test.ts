@@ -1,4 +1,4 @@
-import { failedChangePhrase, unitProgress } from '@muster/core';
+import { describeFailedOutcome, unitProgress } from '@muster/core';
 import type { CheckState, Condition, UnitState } from '@muster/core';
 import { renderStates } from '../../../api/src/render/render.ts';
 import { waitOutcome } from '../../../api/src/units/wait-outcome.ts';
@@ -97,7 +97,7 @@ test.each(rows.map(([what, ...rest]) => [what, rest] as const))(
 test('the command that accepts a skipped copy has a short id, which musterctl prints as it is', () => {
   const machine = '0123456789abcdef0123456789abcdef';
   const cluster = new PlannedCluster().machine(machine).state('a.service', machine, '', skipped);
-  const phrases = [...(cluster.states.get('a.service')?.values() ?? [])].map(failedChangePhrase);
+  const phrases = [...(cluster.states.get('a.service')?.values() ?? [])].map(describeFailedOutcome);
   expect(phrases).toEqual([
     expect.stringContaining('`musterctl restart --machine 01234567 a.service`'),
   ]);

@@ -7,7 +7,7 @@ import {
 import { VirtualClock } from '@muster/core/testing';
 import {
   MemoryAssignmentStore,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   MemoryStore,
   openRegistryOn,
@@ -51,7 +51,7 @@ async function setUp() {
   const clock = new VirtualClock();
   const memory = new MemoryStore();
   const way = holdingBack(memory.connect('m1'));
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const registry = openRegistryOn(way.store, {
     prefix: '/muster',
     machineId: 'm1',

@@ -1,6 +1,6 @@
 import { causesOf, StoreUntrustedError } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { translateEtcdError } from '../../../registry/src/etcd/etcd-errors.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
@@ -11,14 +11,14 @@ import { GarbageCollector } from '../../../scheduler/src/leader/garbage-collecti
 
 let clock: VirtualClock;
 let store: MemoryStore;
-let knownStore: MemoryKnownStore;
+let knownStore: MemoryIdentityStore;
 let warnings: string[];
 const log = { ...silentLog(), warn: (_: object, text: string) => void warnings.push(text) };
 
 beforeEach(() => {
   clock = new VirtualClock();
   store = new MemoryStore();
-  knownStore = new MemoryKnownStore();
+  knownStore = new MemoryIdentityStore();
   warnings = [];
 });
 

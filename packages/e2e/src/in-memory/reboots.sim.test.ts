@@ -1,7 +1,7 @@
 import { renderUpdates, writeCordon, writeDrain, writeUpdateGroup } from '@muster/api';
 import { recordVersion } from '@muster/core';
-import type { MachineSystem, RebootTask } from '@muster/core';
-import type { GroupPatch, UpdatesBody } from '@muster/protocol';
+import type { MachineOsStatus, RebootTask } from '@muster/core';
+import type { UpdateGroupPatch, UpdatesBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
@@ -11,13 +11,18 @@ interface Played {
   readonly zone: string;
   boots: number;
   /** The system that it reports after a reboot. null: it does not come back. */
-  after: MachineSystem | null;
+  after: MachineOsStatus | null;
   /** It does not use its permission. */
   isInhibited?: true;
 }
 
-const before: MachineSystem = { version: '1', rebootNeed: 'yes', etcdMembers: [], failedUnits: [] };
-const well: MachineSystem = { ...before, version: '2', rebootNeed: 'no' };
+const before: MachineOsStatus = {
+  version: '1',
+  rebootNeed: 'yes',
+  etcdMembers: [],
+  failedUnits: [],
+};
+const well: MachineOsStatus = { ...before, version: '2', rebootNeed: 'no' };
 const minuteMs = 60_000;
 
 /** The real leader and store, on virtual time. Its own two machines need no reboot. */
@@ -29,7 +34,7 @@ class UpdatedCluster extends MemoryCluster {
   killsLeaders = false;
   #writer: string | null = null;
 
-  async begin(count: number, settings: GroupPatch, system = before): Promise<void> {
+  async begin(count: number, settings: UpdateGroupPatch, system = before): Promise<void> {
     await this.start();
     this.played = Array.from({ length: count }, (_, i) => ({
       id: `p${i}`,
@@ -57,7 +62,7 @@ class UpdatedCluster extends MemoryCluster {
     };
   }
 
-  report({ id, zone, boots }: Played, system: MachineSystem): void {
+  report({ id, zone, boots }: Played, system: MachineOsStatus): void {
     const facts = {
       hostname: id,
       address: null,

@@ -1,7 +1,7 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { keyOf, MemoryStore } from '@muster/registry';
+import { eventKey, MemoryStore } from '@muster/registry';
 import { SimEtcd } from '@muster/sim/cluster/etcd';
 import { SimMachine } from '@muster/sim/cluster/machine';
 import { Network } from '@muster/sim/cluster/network';
@@ -21,7 +21,7 @@ class Stage {
     clock: this.clock,
     onCommit: (events) => {
       for (const event of events) {
-        const [, , kind, machine, unit] = keyOf(event).split('/');
+        const [, , kind, machine, unit] = eventKey(event).split('/');
         if (kind !== 'assignment' || event.type !== 'put') continue;
         const { role, desiredState } = JSON.parse(event.stored.value);
         this.written.push(`${machine} ${unit} ${role} ${desiredState}`);

@@ -1,4 +1,4 @@
-import { countOnMachines, countRestart } from '@muster/core';
+import { bumpMachineCounters, bumpRestartCounter } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 
@@ -54,7 +54,7 @@ describe('on a machine whose /run is full', () => {
   });
 
   test('a restart is rejected with the reason, because it could be repeated after a crash', async () => {
-    await cluster.changeCounters('a.service', countRestart);
+    await cluster.changeCounters('a.service', bumpRestartCounter);
     expect((await cluster.states('a.service'))[0]?.problem).toBe(noSpace);
     cluster.machine(1).systemd.exit('b.service');
     await cluster.clock.advance(10_000);
@@ -101,7 +101,7 @@ describe('a unit that has reached its start limit', () => {
 
   test.each<[string, () => Promise<void>]>([
     ['is mended', () => cluster.write('a.service', `${limited}Nice=5\n`)],
-    ['is restarted', () => cluster.changeCounters('a.service', countRestart)],
+    ['is restarted', () => cluster.changeCounters('a.service', bumpRestartCounter)],
     [
       'is stopped and started',
       async () => {
@@ -123,7 +123,7 @@ describe('while a restart stops a unit', () => {
     await begin(1);
     cluster.machine(1).systemd.script('a.service', { stopMs: 10_000 });
     await cluster.write('a.service', sleeper);
-    await cluster.changeCounters('a.service', countRestart);
+    await cluster.changeCounters('a.service', bumpRestartCounter);
   });
   const comesToRest = async (): Promise<void> => {
     await cluster.clock.advance(60_000);
@@ -278,7 +278,7 @@ test('a requested start is not lost if the list of units does not show yet that 
   systemd.listUnits = async () => old;
   await systemd.stop('a.service');
   await cluster.changeCounters('a.service', (unit) =>
-    countOnMachines('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
+    bumpMachineCounters('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
   );
   systemd.listUnits = listUnits;
   await cluster.clock.advance(60_000);
@@ -293,7 +293,7 @@ test('a musterd that starts during a restart answers no assignment until that is
     (await cluster.states('a.service'))[0]?.answers;
   machine.systemd.script('a.service', { stopMs: 60_000 });
   await cluster.write('a.service', sleeper);
-  await cluster.changeCounters('a.service', countRestart);
+  await cluster.changeCounters('a.service', bumpRestartCounter);
   await machine.kill();
   machine.start();
   await cluster.clock.advance(5_000);

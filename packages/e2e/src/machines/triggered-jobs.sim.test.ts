@@ -1,4 +1,4 @@
-import type { MachineTask } from '@muster/core';
+import type { MaintenanceTask } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
@@ -42,11 +42,11 @@ async function snapshot() {
   return (await cluster.machine(2).registry.units.cluster()).snapshot();
 }
 
-async function taskOf(id = 'm1'): Promise<MachineTask | undefined> {
+async function taskOf(id = 'm1'): Promise<MaintenanceTask | undefined> {
   return (await snapshot()).maintenance.get(id)?.task;
 }
 
-async function setTask(task: MachineTask | null, id = 'm1'): Promise<void> {
+async function setTask(task: MaintenanceTask | null, id = 'm1'): Promise<void> {
   const expected = (await snapshot()).maintenance.get(id)?.modRevision ?? 0;
   await cluster.machine(2).registry.units.writeMaintenance(id, task && { task }, expected);
   await cluster.clock.advance(10_000);

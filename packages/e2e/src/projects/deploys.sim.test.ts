@@ -1,4 +1,4 @@
-import { nameTable } from '@muster/core';
+import { buildHostNameTable } from '@muster/core';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
@@ -37,7 +37,7 @@ async function withCluster<T>(act: (cluster: ProjectCluster) => Promise<T>): Pro
 /** Returns `unit machine` for the copies to which the name `web` sends clients. */
 async function listed(cluster: ProjectCluster): Promise<string[]> {
   const { addresses } = await cluster.snapshot();
-  return nameTable([...addresses.values()].flatMap((copies) => [...copies.values()]))
+  return buildHostNameTable([...addresses.values()].flatMap((copies) => [...copies.values()]))
     .filter(({ isGroup }) => isGroup)
     .map(({ address }) => `${address.unit} ${address.machine}`)
     .sort();

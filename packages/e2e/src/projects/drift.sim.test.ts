@@ -1,5 +1,5 @@
 import type { ProjectRequest } from '@muster/protocol';
-import { driftOf } from '../../../cli/src/sync/drift.ts';
+import { detectDrift } from '../../../cli/src/sync/drift.ts';
 import type { Drift } from '../../../cli/src/sync/drift.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => cluster.stop());
 
 const drift = async (request: ProjectRequest): Promise<Drift | null> =>
-  driftOf(await cluster.plan(request), false);
+  detectDrift(await cluster.plan(request), false);
 
 test('units that were stopped or added by hand are a drift, which a reset ends', async () => {
   const units = template('web', 2);

@@ -1,4 +1,4 @@
-import { copiesByRoute } from '@muster/core/routes';
+import { backendsByRoute } from '@muster/core/routes';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;
@@ -77,7 +77,7 @@ test.each(['8080', 'auto'])(
       const { addresses, routes } = view.snapshot();
       const all = [...addresses.values()].flatMap((stored) => [...stored.values()]);
       if (routes.get('a.test')?.paths.length !== 1) seen.add('404');
-      else seen.add(copiesByRoute(all).has('a.test/') ? 'served or held' : '503');
+      else seen.add(backendsByRoute(all).has('a.test/') ? 'served or held' : '503');
     });
     await cluster.apply({ units: [service('new', 'v1', fleet)], prune: true });
     expect([...seen]).toEqual(['served or held']);

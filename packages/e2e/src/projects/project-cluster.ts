@@ -1,7 +1,7 @@
 import { applyProject, planProject, planUnits, renderRollout, writeUnits } from '@muster/api';
 import type { ClusterSnapshot } from '@muster/core';
 import type {
-  AppliedBody,
+  ProjectAppliedBody,
   ProjectPlanBody,
   ProjectRequest,
   RolloutBody,
@@ -44,7 +44,7 @@ export class ProjectCluster extends MemoryCluster {
   }
 
   /** Stores a revision. No time passes. */
-  begin(request: ProjectRequest, project = 'shop'): Promise<AppliedBody> {
+  begin(request: ProjectRequest, project = 'shop'): Promise<ProjectAppliedBody> {
     return applyProject(this.#writer(), project, request);
   }
 

@@ -1,4 +1,4 @@
-import { countRestart, SystemdUnavailableError } from '@muster/core';
+import { bumpRestartCounter, SystemdUnavailableError } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 
@@ -21,7 +21,7 @@ afterEach(() => cluster.stop());
 
 const write = (file: string, state: 'launched' | 'loaded' = 'launched'): Promise<void> =>
   cluster.write(unit, `${file}[X-Fleet]\nMachineID=m2\n`, state);
-const restart = (): Promise<void> => cluster.changeCounters(unit, countRestart);
+const restart = (): Promise<void> => cluster.changeCounters(unit, bumpRestartCounter);
 const newCredential = (): Promise<void> => cluster.setCredential('key', 'two');
 const newFile = (): Promise<void> => write(text.replace('infinity', '1d'));
 const restarts = (): number => machine.systemd.asked.filter((job) => job.type === 'restart').length;

@@ -2,8 +2,8 @@ import { Listeners, NotFoundError } from '@muster/core';
 import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files';
 import { selectedFiles, selectFiles } from '@muster/core/files';
-import type { AddOptions, Digest, FileEntry, FileStream } from '@muster/core/files';
-import type { Manifest, Selection, TreeStore } from '@muster/core/files';
+import type { AddTreeOptions, Digest, FileEntry, FileStream } from '@muster/core/files';
+import type { Manifest, FileSelection, TreeStore } from '@muster/core/files';
 
 const hashBytes = 64;
 const pieceBytes = 64 * 1024;
@@ -30,7 +30,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   /** Returns the stream that a store with these files would send. */
-  static stream(manifest: Manifest, selection: Selection): FileStream {
+  static stream(manifest: Manifest, selection: FileSelection): FileStream {
     const store = new MemoryTreeStore({ monotonic: () => 0 });
     store.put(manifest);
     return { selection, chunks: store.send(manifest.digest, selection) };
@@ -87,22 +87,22 @@ export class MemoryTreeStore implements TreeStore {
     return this.#damaged.has(digest) ? null : (this.#trees.get(digest) ?? null);
   }
 
-  async missing(manifest: Manifest): Promise<Selection> {
+  async missing(manifest: Manifest): Promise<FileSelection> {
     const seen = new Set(this.#objects.keys());
     return selectFiles(manifest, ({ sha256 }) => !seen.has(sha256) && Boolean(seen.add(sha256)));
   }
 
   async add(
     manifest: Manifest,
-    open: (missing: Selection) => Promise<FileStream>,
-    options: AddOptions,
+    open: (missing: FileSelection) => Promise<FileStream>,
+    options: AddTreeOptions,
   ): Promise<void> {
     const work = this.#removal.then(() => this.#add(manifest, open, options));
     this.#adding.set(work, manifest);
     await work.finally(() => this.#adding.delete(work));
   }
 
-  async *send(digest: Digest, selection: Selection): AsyncGenerator<Uint8Array> {
+  async *send(digest: Digest, selection: FileSelection): AsyncGenerator<Uint8Array> {
     for (const file of selectedFiles(this.#get(digest), selection)) {
       if (!this.#check(file)) throw mismatch(file);
       for (let left = file.size; left > 0; left -= pieceBytes) {
@@ -157,8 +157,8 @@ export class MemoryTreeStore implements TreeStore {
 
   async #add(
     manifest: Manifest,
-    open: (missing: Selection) => Promise<FileStream>,
-    { signal, progress }: AddOptions,
+    open: (missing: FileSelection) => Promise<FileStream>,
+    { signal, progress }: AddTreeOptions,
   ): Promise<void> {
     if ((await this.manifest(manifest.digest)) !== null) return;
     const missing = await this.missing(manifest);

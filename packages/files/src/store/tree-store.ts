@@ -8,13 +8,13 @@ import {
   selectFiles,
 } from '@muster/core/files';
 import type {
-  AddOptions,
+  AddTreeOptions,
   Digest,
   FileEntry,
   FileStream,
   Manifest,
   ManifestEntry,
-  Selection,
+  FileSelection,
   TreeStore,
 } from '@muster/core/files';
 import { DiskWorker, hasErrorCode } from '../disk/disk.ts';
@@ -43,7 +43,7 @@ interface Plan extends MissingObjects {
   readonly entries: readonly ManifestEntry[];
 }
 
-type Open = (missing: Selection) => Promise<FileStream>;
+type Open = (missing: FileSelection) => Promise<FileStream>;
 
 /** Returns the store in a directory. Nothing is read or written yet. */
 export function openTreeStore(
@@ -112,12 +112,12 @@ class DiskTreeStore implements TreeStore {
     return manifest;
   }
 
-  async missing(manifest: Manifest): Promise<Selection> {
+  async missing(manifest: Manifest): Promise<FileSelection> {
     const plan = await this.#plan(manifest, this.#closing.signal);
     return selectionOf(manifest, plan?.toFetch ?? []);
   }
 
-  async add(manifest: Manifest, open: Open, options: AddOptions): Promise<void> {
+  async add(manifest: Manifest, open: Open, options: AddTreeOptions): Promise<void> {
     const { signal, unlink } = linkSignals([options.signal, this.#closing.signal]);
     const done = this.#add(manifest, open, { ...options, signal });
     const add = { manifest, done };
@@ -137,7 +137,7 @@ class DiskTreeStore implements TreeStore {
     }
   }
 
-  async *send(digest: Digest, selection: Selection): AsyncIterable<Uint8Array> {
+  async *send(digest: Digest, selection: FileSelection): AsyncIterable<Uint8Array> {
     const manifest = await this.manifest(digest);
     if (manifest === null) throw notFound(digest);
     const home = this.#layout.home(digest);
@@ -214,7 +214,7 @@ class DiskTreeStore implements TreeStore {
     });
   }
 
-  async #add(manifest: Manifest, open: Open, { signal, progress }: AddOptions): Promise<void> {
+  async #add(manifest: Manifest, open: Open, { signal, progress }: AddTreeOptions): Promise<void> {
     await this.#clearOnce();
     // Wait for any earlier removal or prune, which would not spare the files of this add.
     await abortable(this.#lock.shared(nothing), signal);
@@ -354,7 +354,7 @@ function bytesOf(files: readonly FileEntry[]): number {
   return files.reduce((sum, { size }) => sum + size, 0);
 }
 
-function selectionOf(manifest: Manifest, files: readonly FileEntry[]): Selection {
+function selectionOf(manifest: Manifest, files: readonly FileEntry[]): FileSelection {
   const chosen = new Set(files);
   return selectFiles(manifest, (file) => chosen.has(file));
 }

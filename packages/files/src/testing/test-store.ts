@@ -4,7 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
 import { makeManifest, selectedFiles } from '@muster/core/files';
-import type { FileStream, Manifest, ManifestEntry, Selection, TreeStore } from '@muster/core/files';
+import type {
+  FileStream,
+  Manifest,
+  ManifestEntry,
+  FileSelection,
+  TreeStore,
+} from '@muster/core/files';
 import { openTreeStore, packFiles } from '../index.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */
@@ -16,7 +22,7 @@ export interface TestTree {
   /** The paths that each call of `open` has asked for. */
   readonly asked: string[][];
   readonly contentOf: (path: string) => Buffer;
-  readonly open: (selection: Selection) => Promise<FileStream>;
+  readonly open: (selection: FileSelection) => Promise<FileStream>;
 }
 
 const ignore = (): void => undefined;
@@ -43,7 +49,7 @@ export function treeOf(contents: Contents): TestTree {
   const manifest = makeManifest([...entries.values()]);
   const contentOf = (path: string): Buffer => bytes.get(path) ?? Buffer.alloc(0);
   const asked: string[][] = [];
-  const open = (selection: Selection): Promise<FileStream> => {
+  const open = (selection: FileSelection): Promise<FileStream> => {
     const files = selectedFiles(manifest, selection);
     asked.push(files.map(({ path }) => path));
     return Promise.resolve({

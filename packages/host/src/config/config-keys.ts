@@ -5,7 +5,7 @@ import {
   cpuCountFormat,
   directoryPathFormat,
   durationFormat,
-  endpoint,
+  etcdEndpointFormat,
   enumFormat,
   filePathFormat,
   formatOrOff,
@@ -69,7 +69,7 @@ function several<T>(
  * derived from this table. A test compares it with docs/reference/configuration.md.
  */
 export const configKeys = {
-  'etcd.endpoints': several('list', endpoint, 'http://127.0.0.1:2379'),
+  'etcd.endpoints': several('list', etcdEndpointFormat, 'http://127.0.0.1:2379'),
   'etcd.prefix': one(keyPrefixFormat, '/muster'),
   'etcd.compact': one(formatOrOff(durationFormat({ min: '1m', max: '720h', example: '1h' })), '1h'),
   'etcd.tls.ca': one(filePathFormat),

@@ -1,4 +1,4 @@
-import type { Amount, Metadata } from '@muster/core';
+import type { ResourceAmount, Metadata } from '@muster/core';
 import type { ListenAddress } from './config-values.ts';
 import type { Membership } from './membership.ts';
 
@@ -41,8 +41,8 @@ export interface Config {
       /** Thousandths of a CPU. */
       readonly milliCpus: number;
       /** Null means a tenth of the memory, at most 1 GiB. */
-      readonly memory: Amount | null;
-      readonly disk: Amount;
+      readonly memory: ResourceAmount | null;
+      readonly disk: ResourceAmount;
     };
     /** The limit for the sum of all units' `TasksMax=`. Null if there is no limit. */
     readonly tasks: number | null;

@@ -1,4 +1,4 @@
-import { aliasTargets, yamlExcess } from '@muster/core';
+import { yamlAliasTargets, yamlLimitProblem } from '@muster/core';
 import * as yaml from 'yaml';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml';
 import type { Document, Node } from 'yaml';
@@ -69,7 +69,7 @@ export function readEnvironmentSettings(env: Environment): RawSettings {
  * @param path - the file's name in messages
  */
 export function readYamlSettings(path: string, text: string): RawSettings {
-  const excess = yamlExcess(yaml, text, maxWords);
+  const excess = yamlLimitProblem(yaml, text, maxWords);
   if (excess !== null) return { settings: new Map(), problems: [`${path}: ${excess}`] };
   const lines = new LineCounter();
   const document = parseDocument(text, { schema: 'failsafe', lineCounter: lines });
@@ -108,7 +108,7 @@ function findWrongBlank(text: string): { line: number; reason: string } | null {
 
 /** Whether all characters that could not be decoded are in comments. */
 export function isDamagedInCommentsOnly(text: string): boolean {
-  if (yamlExcess(yaml, text, maxWords) !== null) return false;
+  if (yamlLimitProblem(yaml, text, maxWords) !== null) return false;
   const document = parseDocument(text, { schema: 'failsafe' });
   let isWhole = document.errors.length === 0;
   visit(document, {
@@ -127,7 +127,7 @@ class YamlWalk implements RawSettings {
   readonly #lineAt: (offset: number) => string;
 
   constructor(document: Document.Parsed, lineAt: (offset: number) => string) {
-    this.#aliases = aliasTargets<Document, Node>(yaml, document);
+    this.#aliases = yamlAliasTargets<Document, Node>(yaml, document);
     this.#lineAt = lineAt;
   }
 

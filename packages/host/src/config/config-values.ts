@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { isAbsolute, normalize } from 'node:path';
 import { parseByteAmount, parseMilliCpus } from '@muster/core';
-import type { Amount } from '@muster/core';
+import type { ResourceAmount } from '@muster/core';
 
 /**
  * Parses one type of configuration value. `parse` returns null for an invalid text. `expected`
@@ -57,7 +57,7 @@ export const cpuCountFormat: ValueFormat<number> = {
   parse: parseMilliCpus,
 };
 
-export function byteAmountFormat(examples: string): ValueFormat<Amount> {
+export function byteAmountFormat(examples: string): ValueFormat<ResourceAmount> {
   return { expected: `an amount or a percentage, such as ${examples}`, parse: parseByteAmount };
 }
 
@@ -117,7 +117,7 @@ export function formatOrOff<T>({ expected, parse }: ValueFormat<T>): ValueFormat
 }
 
 /** Parses the URL of an etcd member, and drops a trailing slash as the registry requires. */
-export const endpoint: ValueFormat<string> = {
+export const etcdEndpointFormat: ValueFormat<string> = {
   expected: 'addresses of the form http://HOST:PORT, https://HOST:PORT or unix:/PATH',
   parse: (text) => {
     if (text.startsWith('unix:')) return isSocketPath(text.slice('unix:'.length)) ? text : null;

@@ -6,8 +6,13 @@ import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';
 import type { Environment } from './config-sources.ts';
 import { applyMembership } from './member-config.ts';
-import { leavingProblem, readMembership, restoreMarkPath, restoringProblem } from './membership.ts';
-import { memberAddress } from './own-address.ts';
+import {
+  leaveInProgressMessage,
+  readMembership,
+  restoreMarkPath,
+  restoreInterruptedMessage,
+} from './membership.ts';
+import { currentListenAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
@@ -45,12 +50,12 @@ export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<Load
   const membership = await readMembership(own.state);
   const all = [...problems];
   let config = own;
-  if (existsSync(restoreMarkPath(own.state))) all.push(restoringProblem);
+  if (existsSync(restoreMarkPath(own.state))) all.push(restoreInterruptedMessage);
   else if (typeof membership === 'string') all.push(membership);
-  else if (membership?.leaving !== undefined) all.push(leavingProblem);
+  else if (membership?.leaving !== undefined) all.push(leaveInProgressMessage);
   else if (membership !== null) {
     all.push(...conflicts);
-    config = applyMembership(own, membership, await memberAddress(membership));
+    config = applyMembership(own, membership, await currentListenAddress(membership));
   }
   all.push(...(await unreadableFiles(config)));
   if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
@@ -68,7 +73,7 @@ export async function loadSystemConfig(env: Environment): Promise<Config> {
  * Reads the system's configuration without applying `membership.json`. Settings that conflict with
  * `musterctl init` or `join` are returned as problems.
  */
-export async function loadOperatorConfig(
+export async function loadConfigWithoutMembership(
   env: Environment,
 ): Promise<{ config: Config; problems: readonly string[] }> {
   const { config, problems, conflicts } = await readSources({ flags: noFlags, env, home: '/root' });

@@ -1,7 +1,7 @@
 import type { ConfigKey } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
 import type { RawSetting } from './config-sources.ts';
-import { etcdAccess, ports, roleKey, tlsPaths } from './membership.ts';
+import { etcdConnectionOf, ports, roleMetadataKey, tlsPaths } from './membership.ts';
 import type { ExternalEtcd, Membership } from './membership.ts';
 
 /**
@@ -14,7 +14,7 @@ export function applyMembership(
   address: string | null,
 ): Config {
   const { role, prefix } = membership;
-  const access = etcdAccess(membership, config.state);
+  const access = etcdConnectionOf(membership, config.state);
   const tcp = address === null ? [] : [{ type: 'tcp' as const, host: address, port: ports.api }];
   return {
     ...config,
@@ -23,7 +23,7 @@ export function applyMembership(
     machine: {
       ...config.machine,
       address: config.machine.address ?? membership.address ?? address,
-      metadata: { ...config.machine.metadata, [roleKey]: role },
+      metadata: { ...config.machine.metadata, [roleMetadataKey]: role },
     },
     scheduler: { enabled: config.scheduler.enabled && role === 'server' },
     api: {

@@ -6,7 +6,7 @@ import { errorCode } from '../runtime/error-code.ts';
 export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;
 
 /** The metadata key that says whether a machine is a server or a worker. */
-export const roleKey = 'muster-role';
+export const roleMetadataKey = 'muster-role';
 
 /**
  * How to connect to an etcd, usually the operator's own. `ca`, `cert` and `key` are paths of PEM
@@ -46,7 +46,7 @@ export interface Membership extends EtcdLocation {
 
 const leavingSteps = ['begun', 'released', 'alone'] as const;
 
-export const leavingProblem =
+export const leaveInProgressMessage =
   'this machine is leaving its cluster; "musterctl leave" completes that';
 
 /** Returns the file that marks a restore in progress. muster-etcd.service checks this path, too. */
@@ -54,10 +54,10 @@ export function restoreMarkPath(state: string): string {
   return join(state, 'restore/ready.json');
 }
 
-export const restoringProblem =
+export const restoreInterruptedMessage =
   '"musterctl restore" or "musterctl recover" was interrupted on this machine; the same command completes it';
 
-export function clonedProblem({ machine }: Membership): string {
+export function machineIdMismatchMessage({ machine }: Membership): string {
   return `this machine has joined with another machine-id (${machine}); run "musterctl leave --force", and join again`;
 }
 
@@ -75,21 +75,21 @@ export function tlsPaths(
 }
 
 /** Puts an IPv6 address in brackets, so that a port can follow it. */
-export function bracketed(address: string): string {
+export function bracketIpv6(address: string): string {
   return isIP(address) === 6 ? `[${address}]` : address;
 }
 
 export function hostAndPort(address: string, service: keyof typeof ports): string {
-  return `${bracketed(address)}:${ports[service]}`;
+  return `${bracketIpv6(address)}:${ports[service]}`;
 }
 
-export function urlOf(address: string, service: keyof typeof ports): string {
+export function serviceUrl(address: string, service: keyof typeof ports): string {
   return `https://${hostAndPort(address, service)}`;
 }
 
 /** Returns how this machine connects to etcd. */
-export function etcdAccess({ etcd, servers }: EtcdLocation, state: string): ExternalEtcd {
-  const endpoints = servers.map((address) => urlOf(address, 'etcd'));
+export function etcdConnectionOf({ etcd, servers }: EtcdLocation, state: string): ExternalEtcd {
+  const endpoints = servers.map((address) => serviceUrl(address, 'etcd'));
   return etcd ?? { endpoints, ...tlsPaths(state, 'etcd') };
 }
 

@@ -9,19 +9,22 @@ export async function isOwnAddress(address: string): Promise<boolean> {
   return (await localEnd(address, (socket, done) => socket.bind(0, address, done))) !== null;
 }
 
-export function lostAddressProblem(address: string): string {
+export function lostAddressMessage(address: string): string {
   return `this machine no longer has its address ${address}: give it back, or run "musterctl set-address" here`;
 }
 
 /** Returns the local address of the route to another machine, or null if there is no route. */
-export function addressTowards(other: string): Promise<string | null> {
+export function sourceAddressFor(other: string): Promise<string | null> {
   return localEnd(other, (socket, done) => socket.connect(ports.api, other, done));
 }
 
 /** Returns the address to listen on, or null if the machine does not currently have it. */
-export async function memberAddress({ address, servers }: Membership): Promise<string | null> {
+export async function currentListenAddress({
+  address,
+  servers,
+}: Membership): Promise<string | null> {
   if (address !== null) return (await isOwnAddress(address)) ? address : null;
-  const found = await Promise.all(servers.map(addressTowards));
+  const found = await Promise.all(servers.map(sourceAddressFor));
   return found.find((own) => own !== null) ?? null;
 }
 

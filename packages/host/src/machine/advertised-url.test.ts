@@ -1,4 +1,4 @@
-import { advertisedApiUrl, hostOf } from './advertised-url.ts';
+import { advertisedApiUrl, certificateHostOfUrl } from './advertised-url.ts';
 
 test.each<[string, readonly string[], string | null, boolean, string | null]>([
   ['only a unix socket', ['unix:/run/muster/muster.sock'], '10.0.0.5', false, null],
@@ -16,5 +16,5 @@ test.each([
   ['tcp:[fd00::5]:49153', 'fd00::5'],
   ['tcp:[fe80::5%eth0]:49153', 'fe80::5'],
 ])('the host of %s for a certificate is %s', (bound, host) => {
-  expect(hostOf(advertisedApiUrl([bound], null, true) ?? '')).toBe(host);
+  expect(certificateHostOfUrl(advertisedApiUrl([bound], null, true) ?? '')).toBe(host);
 });

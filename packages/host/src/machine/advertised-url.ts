@@ -23,6 +23,6 @@ export function advertisedApiUrl(
  * Returns the host in a URL as certificates contain it: without the zone of an address such as
  * `fe80::1%eth0`.
  */
-export function hostOf(url: string): string {
+export function certificateHostOfUrl(url: string): string {
   return new URL(url.replace(/%[^\]]*/, '')).hostname.replaceAll(/[[\]]/g, '');
 }

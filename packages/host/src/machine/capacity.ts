@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { cpus, totalmem } from 'node:os';
-import type { Amount, Capacity } from '@muster/core';
+import type { ResourceAmount, Capacity } from '@muster/core';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import type { Config } from '../config/config-model.ts';
 
@@ -47,7 +47,7 @@ function defaultMemory(all: number): number {
 }
 
 /** Converts an absolute or relative amount to a number, which is capped at the total `all`. */
-function amountOf(amount: Amount, all: number): number {
+function amountOf(amount: ResourceAmount, all: number): number {
   if (amount.type === 'count') return Math.min(all, amount.count);
   return Math.floor((all * amount.permyriad) / 10_000);
 }

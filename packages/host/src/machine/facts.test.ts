@@ -1,6 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
-import { architectureName, defaultRouteInterface, parseMachineId, readFacts } from './facts.ts';
+import {
+  architectureName,
+  defaultRouteInterface,
+  parseMachineId,
+  readSystemFacts,
+} from './facts.ts';
 
 const header =
   'Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n';
@@ -50,7 +55,7 @@ const onMachine = existsSync('/etc/machine-id') ? describe : describe.skip;
 
 onMachine('this machine', () => {
   test('has the properties that the system reports', async () => {
-    const facts = await readFacts(null);
+    const facts = await readSystemFacts(null);
     expect(facts).toEqual({
       id: readFileSync('/etc/machine-id', 'utf8').trim(),
       bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),
@@ -65,7 +70,7 @@ onMachine('this machine', () => {
   });
 
   test('has the configured address, if there is one', async () => {
-    await expect(readFacts('192.0.2.7')).resolves.toMatchObject({ address: '192.0.2.7' });
+    await expect(readSystemFacts('192.0.2.7')).resolves.toMatchObject({ address: '192.0.2.7' });
   });
 });
 

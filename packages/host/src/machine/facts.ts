@@ -1,6 +1,6 @@
 import { hostname, machine, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core';
-import { generatorPaths, version } from '@muster/core';
+import { quadletGeneratorPaths, version } from '@muster/core';
 import { podmanVersionReader } from '@muster/systemd';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import { FactsError, readBootId } from './boot-id.ts';
@@ -8,7 +8,7 @@ import { readHaproxyVersion } from './haproxy.ts';
 import { readMissingSandboxFeatures } from './sandbox-features.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
-export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
+export type SystemFacts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
   readonly architecture: string;
 };
 
@@ -16,12 +16,12 @@ export type Facts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 've
  * @param configuredAddress - has precedence over the address of the default route; null if not set
  * @throws {FactsError}
  */
-export async function readFacts(configuredAddress: string | null): Promise<Facts> {
+export async function readSystemFacts(configuredAddress: string | null): Promise<SystemFacts> {
   return {
     id: await readMachineId(),
     bootId: await readBootId(),
     hostname: hostname(),
-    address: await readAddress(configuredAddress),
+    address: await readMachineAddress(configuredAddress),
     version,
     architecture: architectureName(),
   };
@@ -29,8 +29,8 @@ export async function readFacts(configuredAddress: string | null): Promise<Facts
 
 /** For each kind of systemd manager, a function that returns the installed version of podman. */
 export const podmanVersionReaders = {
-  system: podmanVersionReader(generatorPaths('system')),
-  user: podmanVersionReader(generatorPaths('user')),
+  system: podmanVersionReader(quadletGeneratorPaths('system')),
+  user: podmanVersionReader(quadletGeneratorPaths('user')),
 };
 
 /** Reads which optional features this machine offers to units: podman, HAProxy and confinement. */
@@ -43,7 +43,7 @@ export async function readMachineFeatures(manager: 'system' | 'user') {
 }
 
 /** @param configured - has precedence over the address of the default route; null if not set */
-export async function readAddress(configured: string | null): Promise<string | null> {
+export async function readMachineAddress(configured: string | null): Promise<string | null> {
   return configured ?? (await readDefaultAddress());
 }
 

@@ -22,12 +22,12 @@ export async function readMissingSandboxFeatures(manager: 'system' | 'user'): Pr
  * @param isContainer - most containers forbid bpf(2), which systemd finds out only after loading
  */
 export function missingSandboxFeatures(maps: string, isContainer = false): SandboxGaps {
-  if ((systemdVersionIn(maps) ?? firstVersion) < firstVersion) return { cannotConfine: true };
+  if ((systemdVersionFromMaps(maps) ?? firstVersion) < firstVersion) return { cannotConfine: true };
   return maps.includes('/libbpf.so') && !isContainer ? {} : { lacksPortFilter: true };
 }
 
 /** @param maps - the contents of /proc/1/maps */
-export function systemdVersionIn(maps: string): number | null {
+export function systemdVersionFromMaps(maps: string): number | null {
   const version = /\/libsystemd-shared-(\d+)/.exec(maps)?.[1];
   return version === undefined ? null : Number(version);
 }

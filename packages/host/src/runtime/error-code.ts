@@ -6,7 +6,7 @@ export function errorCode(error: unknown): string {
 }
 
 /** Returns a function for `catch` that turns an error with one of these codes into `value`. */
-export function unlessCode<T>(codes: readonly string[], value: T): (error: unknown) => T {
+export function fallbackOnErrorCodes<T>(codes: readonly string[], value: T): (error: unknown) => T {
   return (error) => {
     if (codes.includes(errorCode(error))) return value;
     throw error;

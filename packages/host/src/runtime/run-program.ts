@@ -9,7 +9,7 @@ class ProgramError extends MusterError {
 const timeoutMs = 3_600_000;
 
 /** Runs a program, and returns its trimmed output. @throws {ProgramError} if it fails */
-export async function runProgram(...command: readonly string[]): Promise<string> {
+export async function runProgramOrThrow(...command: readonly string[]): Promise<string> {
   const { status, stdout, stderr, errorCode } = await systemd.runProgram(command, { timeoutMs });
   if (status === 0) return stdout.trim();
   const line = command.join(' ');
@@ -18,5 +18,5 @@ export async function runProgram(...command: readonly string[]): Promise<string>
 }
 
 export function systemctl(...args: readonly string[]): Promise<string> {
-  return runProgram('systemctl', ...args);
+  return runProgramOrThrow('systemctl', ...args);
 }

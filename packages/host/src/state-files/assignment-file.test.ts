@@ -2,7 +2,7 @@ import { mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Assignment, Log } from '@muster/core';
-import { MemoryKnownStore } from '@muster/registry';
+import { MemoryIdentityStore } from '@muster/registry';
 import { AssignmentFile } from './assignment-file.ts';
 import type { AssignmentOwner } from './assignment-file.ts';
 import { DuplicateMachineFile } from './duplicate-machine-file.ts';
@@ -11,7 +11,7 @@ let directory: string;
 let said: string[];
 const say = (_fields: object, message: string): void => void said.push(message);
 const log: Log = { debug: say, info: say, warn: say, error: say };
-const knownStore = new MemoryKnownStore();
+const knownStore = new MemoryIdentityStore();
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'muster-assignments-'));

@@ -10,7 +10,7 @@ import type {
   StoreIdentityStore,
 } from '@muster/core';
 import { isDiskFullError } from './disk-full.ts';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * The machine and cluster that the stored assignments belong to. After a move to another cluster,
@@ -134,7 +134,7 @@ function digest(content: unknown): string {
 
 /** A correct digest proves that musterd wrote the content, so the fields are not checked again. */
 function isSealed(value: unknown): value is Sealed {
-  if (!isRecord(value) || !isRecord(value['content'])) return false;
+  if (!isJsonObject(value) || !isJsonObject(value['content'])) return false;
   const { format } = value['content'];
   return (
     Object.values(formats).some((known) => known === format) &&

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { unlessCode } from '../runtime/error-code.ts';
+import { fallbackOnErrorCodes } from '../runtime/error-code.ts';
 
 /**
  * Replaces a file. After a crash or power cut it has either the old content or the new one.
@@ -46,5 +46,5 @@ export async function syncDirectory(path: string): Promise<void> {
 
 /** Returns null only if the file does not exist. Any other failure throws. */
 export function readFileIfPresent(path: string): Promise<string | null> {
-  return readFile(path, 'utf8').catch(unlessCode(['ENOENT'], null));
+  return readFile(path, 'utf8').catch(fallbackOnErrorCodes(['ENOENT'], null));
 }

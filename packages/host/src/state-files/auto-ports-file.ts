@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import type { PortStore } from '@muster/core/routes';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import type { AutoPortStore } from '@muster/core/routes';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 type Content = Readonly<Record<string, number>>;
 
 /** Stores the ports of `Ports=auto` in `ports.json` in the state directory. */
-export class AutoPortsFile implements PortStore {
+export class AutoPortsFile implements AutoPortStore {
   readonly #file: StateFile<Content>;
   readonly #log: Pick<Log, 'warn'>;
 
@@ -33,5 +33,5 @@ export class AutoPortsFile implements PortStore {
 }
 
 function isContent(value: unknown): value is Content {
-  return isRecord(value) && Object.values(value).every(Number.isInteger);
+  return isJsonObject(value) && Object.values(value).every(Number.isInteger);
 }

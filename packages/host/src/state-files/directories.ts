@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
 import { MusterError } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
-import { errorCode, unlessCode } from '../runtime/error-code.ts';
+import { errorCode, fallbackOnErrorCodes } from '../runtime/error-code.ts';
 
 /** A directory that musterd needs cannot be created or written. */
 class DirectoryError extends MusterError {
@@ -27,7 +27,7 @@ async function prepare(path: string, mode: number, name: string, hint: string): 
     await mkdir(path, { recursive: true, mode });
     await access(path, constants.R_OK | constants.X_OK);
     // The kernel remounts a damaged file system read-only. musterd must still run to stop units.
-    await access(path, constants.W_OK).catch(unlessCode(['EROFS'], undefined));
+    await access(path, constants.W_OK).catch(fallbackOnErrorCodes(['EROFS'], undefined));
   } catch (error) {
     const sentence = `cannot use ${path} as ${name} directory (${errorCode(error)})${hint}`;
     throw new DirectoryError(sentence, { cause: error });

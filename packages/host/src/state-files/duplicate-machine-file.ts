@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * Records in the runtime directory that another machine with the same machine-id is alive. Without
@@ -13,7 +13,7 @@ export class DuplicateMachineFile {
 
   constructor(runtimeDirectory: string, log: Log) {
     this.#file = new StateFile(join(runtimeDirectory, 'refused.json'), (value) => {
-      const bootId = isRecord(value) ? value['bootId'] : null;
+      const bootId = isJsonObject(value) ? value['bootId'] : null;
       return typeof bootId === 'string' ? { bootId } : null;
     });
     this.#log = log;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
-import { isRecord, StateFile } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, KeptFile>>;
 
@@ -28,6 +28,6 @@ export class KeptUnitsFile implements KeptFileStore {
 
 function isContent(value: unknown): value is Content {
   const isFile = (file: unknown): boolean =>
-    isRecord(file) && typeof file['hash'] === 'string' && typeof file['text'] === 'string';
-  return isRecord(value) && Object.values(value).every(isFile);
+    isJsonObject(file) && typeof file['hash'] === 'string' && typeof file['text'] === 'string';
+  return isJsonObject(value) && Object.values(value).every(isFile);
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { LeaseRecord, LeaseStore, Log } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
 import { RetryableWriteQueue } from './write-queue.ts';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * Stores the lease of this machine, so that musterd can continue it after a restart. The record is
@@ -50,7 +50,7 @@ export class FileLeaseStore implements LeaseStore {
 }
 
 function parseLeaseRecord(value: unknown): LeaseRecord | null {
-  if (!isRecord(value)) return null;
+  if (!isJsonObject(value)) return null;
   const { leaseId, bootId, token, raftTerm } = value;
   if (typeof leaseId !== 'string' || typeof bootId !== 'string' || typeof token !== 'string') {
     return null;

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
-import type { StoreIdentityRecord, StoreIdentityStore, StoreLogRecord } from '@muster/core';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import type { StoreIdentityRecord, StoreIdentityStore, RaftLogIdentity } from '@muster/core';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * Stores the identity of the cluster's etcd, so that musterd notices if etcd is replaced or
@@ -59,7 +59,7 @@ export class StoreIdentityFile implements StoreIdentityStore {
 }
 
 function parseKnown(value: unknown): StoreIdentityRecord | null {
-  if (!isRecord(value)) return null;
+  if (!isJsonObject(value)) return null;
   const { clusterId, revision } = value;
   if (typeof clusterId !== 'string' || clusterId === '') return null;
   if (typeof revision !== 'number' || !Number.isSafeInteger(revision) || revision < 0) return null;
@@ -79,8 +79,8 @@ function parseKnown(value: unknown): StoreIdentityRecord | null {
   return log === null ? null : { ...known, log };
 }
 
-function parseLog(value: unknown): StoreLogRecord | null {
-  if (!isRecord(value)) return null;
+function parseLog(value: unknown): RaftLogIdentity | null {
+  if (!isJsonObject(value)) return null;
   const { etcdCluster, surplus } = value;
   if (typeof etcdCluster !== 'string' || etcdCluster === '') return null;
   return Number.isSafeInteger(surplus) ? { etcdCluster, surplus: Number(surplus) } : null;

@@ -6,7 +6,7 @@ function publicJwkOf(key: string): object {
   return { crv, kty, x, y };
 }
 
-export function thumbprintOf(key: string): string {
+export function accountThumbprint(key: string): string {
   return createHash('sha256')
     .update(JSON.stringify(publicJwkOf(key)))
     .digest('base64url');

@@ -1,5 +1,5 @@
-import { exchange } from '@muster/client';
-import type { Answer } from '@muster/client';
+import { httpRequestOnce } from '@muster/client';
+import type { HttpResponse } from '@muster/client';
 import { backoffMs, messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
@@ -61,7 +61,7 @@ export class AcmeOrderClient {
   }
 
   /** Sends a signed request, and retries it only if the CA rejects its nonce. */
-  async post(url: string, content: object | null): Promise<Answer> {
+  async post(url: string, content: object | null): Promise<HttpResponse> {
     for (let refused = 0; ; refused += 1) {
       if (this.#nonce === null) await this.#send('HEAD', this.#nonceUrl);
       const nonce = this.#nonce;
@@ -84,16 +84,16 @@ export class AcmeOrderClient {
    * Like `post`, but also retries if the CA is busy or does not respond, so the request may arrive
    * twice. It retries a 404 too, because a replica of the CA may not know a new URL yet.
    */
-  ask(url: string, content: object | null): Promise<Answer> {
+  ask(url: string, content: object | null): Promise<HttpResponse> {
     return this.#withRetries(() => this.post(url, content), true);
   }
 
-  read(url: string): Promise<Answer> {
+  read(url: string): Promise<HttpResponse> {
     return this.ask(url, null);
   }
 
   /** Waits before the next poll of a resource, at least as long as its `Retry-After` demands. */
-  pauseAfter(answer: Answer, polls: number): Promise<void> {
+  pauseAfter(answer: HttpResponse, polls: number): Promise<void> {
     const retryAfterMs = parseRetryAfter(answer, this.#options.clock.now());
     return this.pauseOrThrow(tooSlow(retryAfterMs), polls);
   }
@@ -107,7 +107,7 @@ export class AcmeOrderClient {
   }
 
   /** Retries after transient errors. Use it only for requests that are safe to send twice. */
-  async #withRetries(request: () => Promise<Answer>, mayLag = false): Promise<Answer> {
+  async #withRetries(request: () => Promise<HttpResponse>, mayLag = false): Promise<HttpResponse> {
     for (let tries = 1; ; tries += 1) {
       try {
         return await request();
@@ -120,7 +120,7 @@ export class AcmeOrderClient {
     }
   }
 
-  async #send(method: string, address: string, body?: string): Promise<Answer> {
+  async #send(method: string, address: string, body?: string): Promise<HttpResponse> {
     const { clock, signal, ca } = this.#options;
     const url = URL.canParse(address) ? new URL(address) : null;
     if (url?.protocol !== 'https:')
@@ -128,7 +128,7 @@ export class AcmeOrderClient {
     if (clock.monotonic() >= this.#endsAt) throw tooSlow();
     const headers = body === undefined ? {} : { 'content-type': 'application/jose+json' };
     const options = { method, headers, body, ca, signal, limitMs: requestTimeoutMs };
-    const answer = await exchange(url, options).catch((error: unknown) => {
+    const answer = await httpRequestOnce(url, options).catch((error: unknown) => {
       const isUntrusted = untrustedCodes.test(errorCode(error));
       const remedy = isUntrusted
         ? '; name its root certificate in NODE_EXTRA_CA_CERTS of musterd on each server'
@@ -157,7 +157,7 @@ export function isAcmeProblem(error: unknown, type: string): boolean {
   return error instanceof AcmeError && error.facts.type === type;
 }
 
-export function locationHeaderOf({ headers: { location } }: Answer): string {
+export function locationHeaderOf({ headers: { location } }: HttpResponse): string {
   if (location === undefined) throw new AcmeError("the CA's answer lacks the header Location");
   return location;
 }

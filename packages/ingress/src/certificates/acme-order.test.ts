@@ -7,15 +7,15 @@ import type { Authority } from '@muster/core';
 import {
   createKey,
   createRouteAuthority,
-  issueForHost,
-  issueThrowawayRoot,
+  issueHostCertificate,
+  issueTemporaryRootCertificate,
   publicKeyOf,
   readSigningRequest,
 } from '@muster/trust';
 import { orderCertificate } from './acme-order.ts';
 import type { AcmeOrderOptions } from './acme-order-client.ts';
 import { checkCertificateChain } from './check-chain.ts';
-import { exchange } from '../../../client/src/exchange.ts';
+import { httpRequestOnce } from '../../../client/src/exchange.ts';
 import type { IssuedCertificate } from './issuers.ts';
 
 type Reply =
@@ -51,7 +51,7 @@ async function replyTo(path: string, request: string): Promise<Reply> {
   if (path === '/finalize') {
     const { csr } = JSON.parse(Buffer.from(JSON.parse(request).payload, 'base64url').toString());
     const publicKey = await readSigningRequest(Buffer.from(csr, 'base64url').toString('base64'));
-    chain = await issueForHost(authority, { publicKey, host }, Date.now());
+    chain = await issueHostCertificate(authority, { publicKey, host }, Date.now());
   }
   const usual: Record<string, Reply> = {
     '/': {
@@ -88,7 +88,7 @@ function order(
 const count = (path: string): number => paths.filter((each) => each === path).length;
 
 beforeAll(async () => {
-  const tls = await issueThrowawayRoot(Date.now());
+  const tls = await issueTemporaryRootCertificate(Date.now());
   ca = tls.ca;
   authority = await createRouteAuthority(Date.now());
   server = createServer(tls, (request, response) => {
@@ -233,14 +233,18 @@ test('a CA that is not trusted gets no request', async () => {
 
 test('a request without an answer ends', async () => {
   [script, paths] = [{ '/slow': ['hang'] }, []];
-  await expect(exchange(new URL('/slow', base), { ca, signal, limitMs: 20 })).rejects.toThrow(
-    'no answer',
-  );
+  await expect(
+    httpRequestOnce(new URL('/slow', base), { ca, signal, limitMs: 20 }),
+  ).rejects.toThrow('no answer');
 });
 
 test('a chain has to be in order, and loses all that is no certificate', async () => {
   const key = createKey();
-  const leaf = await issueForHost(authority, { publicKey: publicKeyOf(key), host }, Date.now());
+  const leaf = await issueHostCertificate(
+    authority,
+    { publicKey: publicKeyOf(key), host },
+    Date.now(),
+  );
   expect(checkCertificateChain(createKey() + leaf + authority.cert, { key, host }).pem).toBe(
     key + leaf + authority.cert,
   );

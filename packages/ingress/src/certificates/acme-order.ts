@@ -1,6 +1,6 @@
-import type { Answer } from '@muster/client';
-import type { Fields } from '@muster/core';
-import { createHostRequest, createKey } from '@muster/trust';
+import type { HttpResponse } from '@muster/client';
+import type { JsonFields } from '@muster/core';
+import { createHostSigningRequest, createKey } from '@muster/trust';
 import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
 import { AcmeOrderClient, isAcmeProblem, locationHeaderOf } from './acme-order-client.ts';
 import type { AcmeOrderOptions } from './acme-order-client.ts';
@@ -25,7 +25,7 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
   const identifiers = [{ type: 'dns', value: host }];
   let response = await requests.ask(await requests.signIn(), { identifiers });
   const url = locationHeaderOf(response);
-  const order = <T>(read: (f: Fields) => T): T => parseAcmeResponse(response, 'order', read);
+  const order = <T>(read: (f: JsonFields) => T): T => parseAcmeResponse(response, 'order', read);
   // The CA may return an unfinished order from an earlier attempt, so handle every status.
   if (statusOf(response) === 'pending') {
     for (const each of order((f) => f.listOfTexts('authorizations')))
@@ -34,7 +34,7 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
   }
   const key = createKey();
   if (statusOf(response) === 'ready') {
-    const csr = (await createHostRequest(key, host)).toString('base64url');
+    const csr = (await createHostSigningRequest(key, host)).toString('base64url');
     const finalize = order((f) => f.text('finalize'));
     response = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
       if (!(error instanceof AcmeError)) throw error;
@@ -57,7 +57,7 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
 
 async function authorize(requests: AcmeOrderClient, url: string): Promise<void> {
   let response = await requests.read(url);
-  const challenge = <T>(read: (f: Fields) => T): T | undefined =>
+  const challenge = <T>(read: (f: JsonFields) => T): T | undefined =>
     parseAcmeResponse(response, 'authorization', (f) => {
       const all = hasNonNullField(f, 'challenges') ? f.objects('challenges') : [];
       return all.filter((each) => each.text('type') === 'http-01').map(read)[0];
@@ -88,8 +88,8 @@ function notValidated(reason: string): AcmeError {
 async function pollWhile(
   statuses: readonly string[],
   requests: AcmeOrderClient,
-  { url, last }: { readonly url: string; readonly last?: Answer },
-): Promise<Answer> {
+  { url, last }: { readonly url: string; readonly last?: HttpResponse },
+): Promise<HttpResponse> {
   let response = last ?? (await requests.read(url));
   for (let polls = 1; statuses.includes(statusOf(response)); polls += 1) {
     await requests.pauseAfter(response, polls);
@@ -98,6 +98,6 @@ async function pollWhile(
   return response;
 }
 
-function statusOf(response: Answer): string {
+function statusOf(response: HttpResponse): string {
   return parseAcmeResponse(response, 'resource', (f) => f.text('status'));
 }

@@ -1,27 +1,34 @@
-import type { Answer } from '@muster/client';
+import type { HttpResponse } from '@muster/client';
 import { parseRecord } from '@muster/core';
-import type { Fields } from '@muster/core';
+import type { JsonFields } from '@muster/core';
 import { AcmeError } from './issuers.ts';
 
 /** Parses the JSON body of a response from the CA. @throws {AcmeError} if it is malformed */
-export function parseAcmeResponse<T>({ body }: Answer, what: string, read: (f: Fields) => T): T {
+export function parseAcmeResponse<T>(
+  { body }: HttpResponse,
+  what: string,
+  read: (f: JsonFields) => T,
+): T {
   const parsed = parseRecord(body, read);
   if (parsed.type === 'parsed') return parsed.record;
   throw new AcmeError(`the CA has sent no valid ACME ${what} (${parsed.problem})`);
 }
 
 /** Some CAs send null for a field that they could leave out. */
-export function hasNonNullField(f: Fields, name: string): boolean {
+export function hasNonNullField(f: JsonFields, name: string): boolean {
   return f.has(name) && !f.isNull(name);
 }
 
 /** Returns the field `error` of an ACME order or challenge as text for a message. */
-export function acmeErrorText(f: Fields): string | undefined {
+export function acmeErrorText(f: JsonFields): string | undefined {
   return hasNonNullField(f, 'error') ? readProblem(f.object('error')).phrase : undefined;
 }
 
 /** Reads a problem document (RFC 8555, section 6.7). */
-function readProblem(f: Fields): { readonly type: string | undefined; readonly phrase: string } {
+function readProblem(f: JsonFields): {
+  readonly type: string | undefined;
+  readonly phrase: string;
+} {
   const type = f.optionalText('type')?.replace('urn:ietf:params:acme:error:', '');
   const own = [hasNonNullField(f, 'detail') && f.text('detail'), type && `(${type})`];
   if (type === 'userActionRequired' && hasNonNullField(f, 'instance'))
@@ -32,7 +39,7 @@ function readProblem(f: Fields): { readonly type: string | undefined; readonly p
 }
 
 /** Converts an HTTP error response of the CA to an `AcmeError`. */
-export function errorFromResponse(answer: Answer, now: number): AcmeError {
+export function errorFromResponse(answer: HttpResponse, now: number): AcmeError {
   const { status, body } = answer;
   const parsed = parseRecord(body, readProblem);
   const { type, phrase = '' } = parsed.type === 'parsed' ? parsed.record : {};
@@ -47,7 +54,7 @@ export function errorFromResponse(answer: Answer, now: number): AcmeError {
 }
 
 /** Returns `Retry-After` in ms. A date counts from the CA's own time, since clocks may differ. */
-export function parseRetryAfter({ headers }: Answer, now: number): number | undefined {
+export function parseRetryAfter({ headers }: HttpResponse, now: number): number | undefined {
   const text = headers['retry-after'] ?? '';
   if (/^\d+$/.test(text)) return Number(text) * 1000;
   const ms = Date.parse(text) - (Date.parse(headers.date ?? '') || now);

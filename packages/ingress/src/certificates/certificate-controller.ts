@@ -7,12 +7,12 @@ import {
   warnOnce,
 } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
-import { findProxy, proxyCredentials } from '@muster/core/routes';
+import { isRestorePending } from '@muster/core/recovery';
+import { findProxy, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
 import { AcmeError } from './issuers.ts';
-import type { AcmeOrderRequest, Issuers } from './issuers.ts';
+import type { AcmeOrderRequest, CertificateIssuers } from './issuers.ts';
 import {
   orderAfterChallengeFixed,
   orderAfterFailure,
@@ -23,7 +23,7 @@ import type { IssuanceAttempt, IssuanceOutcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
 
 interface ControllerOptions {
-  readonly issuers: Issuers;
+  readonly issuers: CertificateIssuers;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborts when musterd stops. Only this cancels a running order; losing leadership does not. */
@@ -46,7 +46,7 @@ const maxProbes = 20;
  * etcd ends a leadership, so a running order continues without it. Its outcome stays in memory, and
  * is stored if this musterd leads again.
  */
-export class CertificateKeeper {
+export class CertificateController {
   readonly #options: ControllerOptions;
   readonly #outcomes = new Set<IssuanceOutcome>();
   /** When the ACME challenge path of each host was last probed, in boot-clock ms. */
@@ -96,7 +96,7 @@ export class CertificateKeeper {
   /** Stores an outcome or starts the most urgent order. True if it tried to write to etcd. */
   async #step(access: Access, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options;
-    const proxy = isHeld(snapshot.restore) ? null : this.#findProxy(snapshot);
+    const proxy = isRestorePending(snapshot.restore) ? null : this.#findProxy(snapshot);
     if (proxy === null) return false;
     for (const outcome of this.#outcomes) {
       const route = routeToStoreOutcome(outcome, snapshot, proxy.certificates);
@@ -110,7 +110,8 @@ export class CertificateKeeper {
       route,
       source,
       begun: orderBeforeAttempt(route.order, source, clock.now()),
-      replaces: snapshot.credentials.get(proxyCredentials.issued + route.host)?.modRevision ?? 0,
+      replaces:
+        snapshot.credentials.get(proxyCredentialPrefixes.issued + route.host)?.modRevision ?? 0,
     });
     if (correction) await writeRoute(access, correction);
     else if (internal) await this.#issueInternal(access, attempt(internal, 'internal'));
@@ -150,7 +151,7 @@ export class CertificateKeeper {
     const { issuers } = this.#options;
     const { acme } = view.snapshot();
     const key = await leadership.certificates.accountKey(() => issuers.createAccountKey());
-    const thumbprint = issuers.thumbprintOf(key);
+    const thumbprint = issuers.accountThumbprint(key);
     if (acme?.directory === directory && acme.thumbprint === thumbprint) return key;
     await leadership.certificates.writeAccount({ directory, thumbprint });
     return null;
@@ -180,7 +181,7 @@ export class CertificateKeeper {
     // Order even if the challenge probe fails: the CA may reach a host that this machine cannot.
     const answers =
       attempt.route.order?.challengePath === 'mended' ||
-      issuers.answersChallenge(host, issuers.thumbprintOf(accountKey), stopSignal);
+      issuers.answersChallenge(host, issuers.accountThumbprint(accountKey), stopSignal);
     this.#probedAt.set(host, clock.monotonic());
     try {
       return { ...attempt, type: 'issued', issued: await issuers.order(request, stopSignal) };
@@ -219,7 +220,8 @@ export class CertificateKeeper {
       value: Buffer.from(pem),
       certificate: { hosts, notBefore, notAfter, source },
       origin: { by: 'musterd', at: clock.now() },
-      previous: access.view.snapshot().credentials.get(proxyCredentials.issued + host) ?? null,
+      previous:
+        access.view.snapshot().credentials.get(proxyCredentialPrefixes.issued + host) ?? null,
     });
     if (isStored) log.info({ host, source }, 'stored a certificate');
     return isStored;

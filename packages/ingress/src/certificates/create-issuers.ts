@@ -1,23 +1,23 @@
 import { randomBytes } from 'node:crypto';
-import { exchange } from '@muster/client';
+import { httpRequestOnce } from '@muster/client';
 import type { Clock } from '@muster/core';
-import { createKey, createRouteAuthority, issueForHost, publicKeyOf } from '@muster/trust';
-import { thumbprintOf } from './account-key.ts';
+import { createKey, createRouteAuthority, issueHostCertificate, publicKeyOf } from '@muster/trust';
+import { accountThumbprint } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
 import { checkCertificateChain } from './check-chain.ts';
-import type { Issuers } from './issuers.ts';
+import type { CertificateIssuers } from './issuers.ts';
 
-export function createCertificateIssuers(clock: Clock): Issuers {
+export function createCertificateIssuers(clock: Clock): CertificateIssuers {
   return {
     createAuthority: () => createRouteAuthority(clock.now()),
     issueInternal: async (authority, host) => {
       const key = createKey();
       const subject = { publicKey: publicKeyOf(key), host };
-      const chain = await issueForHost(authority, subject, clock.now());
+      const chain = await issueHostCertificate(authority, subject, clock.now());
       return checkCertificateChain(chain, { key, host });
     },
     createAccountKey: createKey,
-    thumbprintOf,
+    accountThumbprint,
     order: (request, signal) => orderCertificate({ ...request, clock, signal }),
     answersChallenge,
   };
@@ -32,7 +32,7 @@ export async function answersChallenge(
   const token = randomBytes(16).toString('hex');
   try {
     const url = new URL(`http://${host}/.well-known/acme-challenge/${token}`);
-    const { status, body } = await exchange(url, { limitMs: 5_000, signal });
+    const { status, body } = await httpRequestOnce(url, { limitMs: 5_000, signal });
     return status === 200 && body.trimEnd() === `${token}.${thumbprint}`;
   } catch {
     return false;

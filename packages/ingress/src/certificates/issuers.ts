@@ -13,11 +13,11 @@ export interface AcmeOrderRequest {
 }
 
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */
-export interface Issuers {
+export interface CertificateIssuers {
   createAuthority(): Promise<Authority>;
   issueInternal(authority: Authority, host: string): Promise<IssuedCertificate>;
   createAccountKey(): string;
-  thumbprintOf(accountKey: string): string;
+  accountThumbprint(accountKey: string): string;
   /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */
   order(request: AcmeOrderRequest, signal: AbortSignal): Promise<IssuedCertificate>;
   /** Whether the host responds to a challenge as a CA expects. Takes seconds, and never rejects. */

@@ -1,8 +1,8 @@
 /* These functions say how the stored order of a host changes. Times are in ms since the epoch. */
 
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import { backoffMs, printable } from '@muster/core';
-import { proxyCredentials } from '@muster/core/routes';
+import { backoffMs, escapeControls } from '@muster/core';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
 import { certificateSourceOf } from './renewal-urgency.ts';
 import type { IssuedCertificate } from './issuers.ts';
@@ -37,7 +37,7 @@ export function orderAfterFailure(
   { message, retryAfterMs, isPathBroken }: Failure,
   now: number,
 ): CertificateOrder {
-  const text = printable(message);
+  const text = escapeControls(message);
   const problem = text.length > maxProblemLength ? `${text.slice(0, maxProblemLength)}…` : text;
   if (retryAfterMs === undefined)
     return { ...begun, problem, challengePath: isPathBroken ? 'broken' : undefined };
@@ -88,7 +88,7 @@ export function routeToStoreOutcome(
   const route = routes.get(outcome.route.host);
   if (route === undefined) return null;
   if ((certificateSourceOf(route, certificates) ?? source) !== source) return null;
-  const stored = credentials.get(proxyCredentials.issued + route.host);
+  const stored = credentials.get(proxyCredentialPrefixes.issued + route.host);
   if ((stored?.modRevision ?? 0) > replaces) return null;
   if (outcome.type === 'issued' || route.modRevision === outcome.route.modRevision) return route;
   // Another leader may have made a later attempt.

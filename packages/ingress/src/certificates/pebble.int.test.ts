@@ -11,8 +11,8 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { freePort } from '@muster/registry/testing';
-import { createKey, issueThrowawayRoot } from '@muster/trust';
-import { thumbprintOf } from './account-key.ts';
+import { createKey, issueTemporaryRootCertificate } from '@muster/trust';
+import { accountThumbprint } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
 import { answersChallenge } from './create-issuers.ts';
 import type { IssuedCertificate } from './issuers.ts';
@@ -23,7 +23,7 @@ const { signal } = new AbortController();
 const children: ChildProcess[] = [];
 const proxy = createServer(({ url = '', headers }, response) => {
   if (headers.host?.startsWith('lost.')) response.statusCode = 404;
-  response.end(`${basename(url)}.${thumbprintOf(accountKey)}`);
+  response.end(`${basename(url)}.${accountThumbprint(accountKey)}`);
 });
 const env = {
   PATH: process.env['PATH'],
@@ -57,7 +57,7 @@ async function start(program: string, argsFor: (address: string) => string[]): P
 }
 
 beforeAll(async () => {
-  const { ca, cert, key } = await issueThrowawayRoot(Date.now());
+  const { ca, cert, key } = await issueTemporaryRootCertificate(Date.now());
   writeFileSync(join(folder, 'tls.pem'), cert + key);
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   httpPort = (proxy.address() as AddressInfo).port;
@@ -108,6 +108,6 @@ test('a failed challenge says what the CA has seen', async () => {
 
 test("the leader's own probe needs the right thumbprint", async () => {
   const probe = (key: string): Promise<boolean> =>
-    answersChallenge(`127.0.0.1:${httpPort}`, thumbprintOf(key), signal);
+    answersChallenge(`127.0.0.1:${httpPort}`, accountThumbprint(key), signal);
   expect([await probe(accountKey), await probe(createKey())]).toEqual([true, false]);
 });

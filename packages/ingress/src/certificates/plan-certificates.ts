@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { certificateFinder, proxyCredentials } from '@muster/core/routes';
+import { certificateFinder, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
 import { certificateSourceOf, renewalUrgencyOf } from './renewal-urgency.ts';
 import type { RenewalUrgency } from './renewal-urgency.ts';
@@ -66,7 +66,7 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
   return [...routes.values()].map((route) => {
     const source = certificateSourceOf(route, proxy.certificates);
     const served = servedFor(route.host)?.certificate;
-    const issued = credentials.get(proxyCredentials.issued + route.host);
+    const issued = credentials.get(proxyCredentialPrefixes.issued + route.host);
     return {
       route,
       source,

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { MemoryKnownStore, openRegistry } from '@muster/registry';
+import { MemoryIdentityStore, openRegistry } from '@muster/registry';
 import { startEtcd } from '@muster/registry/testing';
 import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import { hashOf, recordingLog } from '../../../registry/src/testing/fixture.ts';
@@ -25,7 +25,11 @@ function suite(): void {
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
     const daemon = new TestDaemon({ directory, env: manager.env });
     daemon.configure(`etcd: { endpoints: ["${etcd.endpoint}"] }\nagent: { manager: user }`);
-    const parts = { clock: createClock(), log: recordingLog(), knownStore: new MemoryKnownStore() };
+    const parts = {
+      clock: createClock(),
+      log: recordingLog(),
+      knownStore: new MemoryIdentityStore(),
+    };
     const registry = openRegistry({
       ...parts,
       endpoints: [etcd.endpoint],

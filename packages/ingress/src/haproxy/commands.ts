@@ -2,7 +2,7 @@ import { dummyServerName, enabledServerNames } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
-export interface RunningProxy {
+export interface HaproxyRuntimeState {
   /** The `proxyConfigHash` of the configuration that the worker has loaded. */
   readonly hash: string;
   /** Whether the readiness endpoint responds with 503, because the proxy is about to stop. */
@@ -15,7 +15,7 @@ export interface RunningProxy {
 const poolDefaults = 'pool-max-conn -1 pool-purge-delay 5s';
 
 /** A command for HAProxy's admin socket. A server is disabled after `add`, until `enable`. */
-export type ProxyCommand =
+export type HaproxyCommand =
   | {
       readonly type: 'add' | 'enable' | 'disable';
       readonly backend: string;
@@ -30,9 +30,9 @@ export type ProxyCommand =
  */
 export function commandsToSyncServers(
   tables: BackendTables,
-  { backends }: RunningProxy,
-): ProxyCommand[] {
-  return [...backends].flatMap(([backend, servers]): ProxyCommand[] => {
+  { backends }: HaproxyRuntimeState,
+): HaproxyCommand[] {
+  return [...backends].flatMap(([backend, servers]): HaproxyCommand[] => {
     const wanted = enabledServerNames(tables[backend]);
     const missing = [...wanted].filter((server) => servers.get(server) !== true);
     if (missing.length > 0) {
@@ -47,7 +47,7 @@ export function commandsToSyncServers(
   });
 }
 
-export function formatHaproxyCommand(command: ProxyCommand): string {
+export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
   const { type, backend, server } = command;
@@ -60,7 +60,7 @@ export function formatHaproxyCommand(command: ProxyCommand): string {
 export const haproxyStateQuery = 'show servers state;show acl #1;show info';
 
 /** Parses the response to `haproxyStateQuery`. Null if truncated or from a foreign HAProxy. */
-export function parseHaproxyState(answer: string): RunningProxy | null {
+export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   const hash = /^description: (\w+)\n/im.exec(answer)?.[1];
   if (hash === undefined) return null;
   const backends = new Map<string, Map<string, boolean>>();

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import type { Address } from '../../../core/src/model/address.ts';
 import { commandsToSyncServers, formatHaproxyCommand } from './commands.ts';
-import { proxyFile, renderCrtList } from './config-file.ts';
-import { backendOf, planBackendTables } from './tables.ts';
+import { renderHaproxyConfig, renderCrtList } from './config-file.ts';
+import { backendNameOf, planBackendTables } from './tables.ts';
 
 const site = { certificates: '/c', runtime: '/r', addresses: ['::'], httpPort: 80, httpsPort: 443 };
 const usual = { host: 'a.test', path: '/api', ip: '10.0.0.1', port: 81, thumbprint: 'print' };
@@ -29,7 +29,8 @@ function shapeOf(input: typeof usual): string {
   const hosts = [{ host, paths: [{ path, isPlain: false }], certificate, isClosed: false }];
   const directives = [{ name: `route-haproxy.x${host}`, revision: 1, text: '' }];
   const structure = { hosts, directives, thumbprint, isPartial: false };
-  const text = proxyFile(structure, tablesOf(input), site) + renderCrtList(structure).text;
+  const text =
+    renderHaproxyConfig(structure, tablesOf(input), site) + renderCrtList(structure).text;
   return text.replace(/^backend unused:[a-z\d.-]+\n\n/m, '').replace(/[\w.:/~][\w.:/~-]*/g, 'w');
 }
 
@@ -55,7 +56,7 @@ test.each([
 });
 
 test('an old server is disabled only once the new one is enabled', () => {
-  const backend = backendOf('a.test/api');
+  const backend = backendNameOf('a.test/api');
   const commandsFor = (servers: Record<string, boolean>): string[] => {
     const backends = new Map([
       [backend, new Map(Object.entries({ hold: true, old: true, ...servers }))],

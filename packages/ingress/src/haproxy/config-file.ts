@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { Revision } from '@muster/core';
 import {
-  proxyCredentials,
+  proxyCredentialPrefixes,
   routeHostProblem,
   routeKey,
   routePathProblem,
 } from '@muster/core/routes';
 import type { RoutePath } from '@muster/core/routes';
-import { backendOf, dummyServerName, enabledServerNames } from './tables.ts';
+import { backendNameOf, dummyServerName, enabledServerNames } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
@@ -64,7 +64,7 @@ export function proxyConfigHash(structure: ProxyStructure): string {
   return hash;
 }
 
-export function proxyFile(
+export function renderHaproxyConfig(
   structure: ProxyStructure,
   tables: BackendTables,
   site: ProxyMachineSettings,
@@ -73,7 +73,7 @@ export function proxyFile(
 }
 
 /** Each revision gets its own file, so that a new one leaves the current configuration intact. */
-export function certificateFile({ name, revision }: ProxyCredential): string {
+export function certificateFileName({ name, revision }: ProxyCredential): string {
   return `${digest(name)}-${revision}.pem`;
 }
 
@@ -81,7 +81,7 @@ export function certificateFile({ name, revision }: ProxyCredential): string {
 export function renderCrtList(structure: ProxyStructure): { file: string; text: string } {
   const text = validHosts(structure)
     .map(({ host, certificate }) =>
-      certificate ? `${certificateFile(certificate)} ${host}\n` : '',
+      certificate ? `${certificateFileName(certificate)} ${host}\n` : '',
     )
     .join('');
   return { file: `${digest(text)}.list`, text };
@@ -113,7 +113,7 @@ function sections(
   const hosts = validHosts(structure);
   const own = new Map(
     structure.directives.map(({ name, text = '' }) => [
-      name.slice(proxyCredentials.directives.length),
+      name.slice(proxyCredentialPrefixes.directives.length),
       text,
     ]),
   );
@@ -263,7 +263,7 @@ function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, s
       paths.map(
         ({ path }) =>
           path !== '/' &&
-          `use_backend ${backendOf(routeKey({ host, path }))} if { var(txn.host) -m str ${host} } { path,concat(/) -m beg ${path}/ }`,
+          `use_backend ${backendNameOf(routeKey({ host, path }))} if { var(txn.host) -m str ${host} } { path,concat(/) -m beg ${path}/ }`,
       ),
     ),
     'use_backend host:%[var(txn.host)]',
@@ -279,7 +279,7 @@ function backends(served: ServedHost, tables: BackendTables, directives: Line): 
       : 'http-request redirect scheme https code 308';
   return paths.map(({ path, wasPlain = false, ...scheme }) => {
     const isPlain = scheme.isPlain || (wasPlain && certificate === null);
-    const name = backendOf(routeKey({ host, path }));
+    const name = backendNameOf(routeKey({ host, path }));
     const enabled = enabledServerNames(tables[name]);
     return section(`backend ${name}`, [
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,

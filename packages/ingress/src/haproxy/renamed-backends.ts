@@ -2,7 +2,7 @@ import type { Address, WatchedSnapshot } from '@muster/core';
 import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
 import type { ProxyStructure } from './config-file.ts';
-import { backendOf } from './tables.ts';
+import { backendNameOf } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';
 
 /**
@@ -23,7 +23,7 @@ export function addTablesForRemovedPaths(
   const inherited: Record<string, BackendTable> = {};
   for (const { host, paths } of loaded.hosts) {
     const wanted = routes.records.get(host)?.paths ?? [];
-    const backend = ({ path }: RoutePath): string => backendOf(routeKey({ host, path }));
+    const backend = ({ path }: RoutePath): string => backendNameOf(routeKey({ host, path }));
     for (const lost of without(paths, wanted)) {
       const old = before[backend(lost)];
       const added = without(wanted, paths);

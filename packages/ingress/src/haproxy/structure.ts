@@ -1,6 +1,6 @@
 import type { Credential, Revision, WatchedSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import { certificateFinder, isProxyCredential, proxyCredentials } from '@muster/core/routes';
+import { certificateFinder, isProxyCredential, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
 
 export interface ProxySourceRecords {
@@ -15,7 +15,7 @@ export interface DesiredProxyConfig extends Pick<ProxyStructure, 'directives' | 
 }
 
 export function isDirectiveCredential(name: string): boolean {
-  return name.startsWith(proxyCredentials.directives);
+  return name.startsWith(proxyCredentialPrefixes.directives);
 }
 
 /**
@@ -81,7 +81,7 @@ export function buildProxyStructure(
   const [wants, had] = [proxyCredentialsIn(wanted), proxyCredentialsIn(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {
     const old = before.get(host);
-    const own = proxyCredentials.directives + host;
+    const own = proxyCredentialPrefixes.directives + host;
     const wasServedWithout = old?.isClosed === false && !had.has(own);
     return {
       host,

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { Address, WatchedSnapshot } from '@muster/core';
-import type { RouteCopy } from '@muster/core/routes';
-import { copiesByRoute, tableOf } from '@muster/core/routes';
+import type { RouteBackend } from '@muster/core/routes';
+import { backendsByRoute, activeBackends } from '@muster/core/routes';
 
-export type BackendServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
+export type BackendServer = Pick<RouteBackend, 'unit' | 'machine' | 'ip' | 'port'>;
 
 export interface BackendTable {
   readonly servers: readonly BackendServer[];
@@ -23,7 +23,7 @@ export const backendWaitMs = 60_000;
 export const dummyServerName = 'hold';
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
-export function backendOf(key: string): string {
+export function backendNameOf(key: string): string {
   const [host = ''] = key.split('/', 1);
   if (key === `${host}/`) return `host:${host}`;
   return `path:${host}:${createHash('sha256').update(key).digest('hex').slice(0, 16)}`;
@@ -55,16 +55,16 @@ export function planBackendTables(
 ): BackendTables {
   const found = new Map<string, BackendServer[]>();
   const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
-  for (const [key, copies] of copiesByRoute(records.values())) {
-    const servers = tableOf(copies).map(({ unit, machine, ip, port }) => ({
+  for (const [key, copies] of backendsByRoute(records.values())) {
+    const servers = activeBackends(copies).map(({ unit, machine, ip, port }) => ({
       unit,
       machine,
       ip,
       port,
     }));
-    found.set(backendOf(key), servers);
+    found.set(backendNameOf(key), servers);
     if (servers.length === 0)
-      awaited.set(backendOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
+      awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
   }
   const unknown = new Set(unreadable.filter((key) => !records.has(key)));
   for (const [backend, { servers }] of Object.entries(before)) {

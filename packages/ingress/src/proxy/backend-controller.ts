@@ -8,7 +8,7 @@ import {
 } from '../haproxy/tables.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
 import { addTablesForRemovedPaths } from '../haproxy/renamed-backends.ts';
-import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
 import { ReachabilityProber } from './reachability.ts';
@@ -169,7 +169,7 @@ export class BackendController {
     }
   }
 
-  #commandsFor(running: RunningProxy): ProxyCommand[] {
+  #commandsFor(running: HaproxyRuntimeState): HaproxyCommand[] {
     const commands = commandsToSyncServers(this.#tables, running);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     return isLeaving === running.isLeaving

@@ -1,13 +1,13 @@
 import { messageOf, withTimeout } from '@muster/core';
 import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
-import { certificateFile, proxyConfigHash } from '../haproxy/config-file.ts';
+import { certificateFileName, proxyConfigHash } from '../haproxy/config-file.ts';
 import {
   buildProxyStructure,
   isDirectiveCredential,
   proxyCredentialsIn,
 } from '../haproxy/structure.ts';
 import type { DesiredProxyConfig } from '../haproxy/structure.ts';
-import type { RefusedCredential, StoredProxy } from './haproxy-driver.ts';
+import type { RefusedCredential, PersistedProxyState } from './haproxy-driver.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 
 export interface ProxyConfigRequest {
@@ -35,7 +35,7 @@ const fetchTimeoutMs = 15_000;
 export async function buildValidProxyConfig(
   parts: ProxyDependencies,
   request: ProxyConfigRequest,
-  stored: StoredProxy,
+  stored: PersistedProxyState,
   signal: AbortSignal,
 ): Promise<ValidProxyConfig> {
   const { wanted, directives, runs } = request;
@@ -43,7 +43,7 @@ export async function buildValidProxyConfig(
   const wants = proxyCredentialsIn(wanted);
   const has = new Map(
     [...proxyCredentialsIn(stored.structure)].filter(
-      ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFile(value)),
+      ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFileName(value)),
     ),
   );
   const failed = stored.refused.filter(
@@ -120,7 +120,7 @@ async function fetchAll(
   const problems: string[] = [];
   const fetchOne = async (value: ProxyCredential): Promise<ValueChange[]> => {
     const { name, revision } = value;
-    if (onDisk.has(certificateFile(value))) return [[name, value]];
+    if (onDisk.has(certificateFileName(value))) return [[name, value]];
     try {
       const fetching = fetch(name).then((found) => ({ found }));
       const response = await withTimeout(fetching, fetchTimeoutMs, clock, signal);
@@ -130,7 +130,7 @@ async function fetchAll(
       if (found?.revision !== revision) return [];
       if (isDirectiveCredential(name))
         return [[name, { name, revision, text: Buffer.from(found.value).toString() }]];
-      await host.addCertificate(certificateFile(value), found.value);
+      await host.addCertificate(certificateFileName(value), found.value);
       return [[name, value]];
     } catch (error) {
       problems.push(`cannot get the credential ${name}: ${messageOf(error)}`);

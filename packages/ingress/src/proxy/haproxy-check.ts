@@ -1,4 +1,4 @@
-import { proxyCredentials } from '@muster/core/routes';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import { runProgram } from '@muster/systemd';
 import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
 import { listenersOfOtherUsers } from './connections.ts';
@@ -126,7 +126,7 @@ export async function findUnsafeDirective(
 ): Promise<string | null> {
   for (const { name, text = '' } of directives) {
     const fixed = /^[ \t]*(balance[ \t]+static-rr|hash-type[ \t]+map-based)\b/m.exec(text)?.[1];
-    if (fixed !== undefined && name !== `${proxyCredentials.directives}sections`)
+    if (fixed !== undefined && name !== `${proxyCredentialPrefixes.directives}sections`)
       return `with "${fixed}" HAProxy takes no new server while it runs: choose another algorithm`;
     // Reject a port that is in use, because HAProxy closes all its ports while a reload waits.
     for (const [, address = '', digits] of text.matchAll(

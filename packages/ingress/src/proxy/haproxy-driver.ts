@@ -1,5 +1,5 @@
 import type { Revision } from '@muster/core';
-import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyStructure } from '../haproxy/config-file.ts';
 
@@ -11,7 +11,7 @@ export interface RefusedCredential {
 }
 
 /** HAProxy's configuration, and the state for the next musterd. A reload prefers `trial`. */
-export interface StoredProxy {
+export interface PersistedProxyState {
   readonly structure: ProxyStructure;
   /** A new structure that has passed the check, but is not yet confirmed by a successful reload. */
   readonly trial: ProxyStructure | null;
@@ -24,11 +24,11 @@ export interface StoredProxy {
 }
 
 /** The operations on a machine's HAProxy and its files. Their errors are shown to users. */
-export interface ProxyHost {
+export interface HaproxyDriver {
   /** Reads the configuration file. Returns null if there is none that musterd has written. */
-  load(): Promise<StoredProxy | null>;
+  load(): Promise<PersistedProxyState | null>;
   /** Replaces the configuration file atomically. */
-  save(stored: StoredProxy): Promise<void>;
+  save(stored: PersistedProxyState): Promise<void>;
   /** Lists the names of the certificate files on disk. */
   certificates(): Promise<ReadonlySet<string>>;
   addCertificate(file: string, value: Uint8Array): Promise<void>;
@@ -40,9 +40,9 @@ export interface ProxyHost {
   /** Reloads HAProxy and waits for the outcome. Returns an error message, or null on success. */
   reload(signal: AbortSignal): Promise<string | null>;
   /** Returns HAProxy's state, or null if it is not listening. Throws if HAProxy hangs. */
-  inspect(): Promise<RunningProxy | null>;
+  inspect(): Promise<HaproxyRuntimeState | null>;
   /** Sends admin commands. It does not throw if HAProxy rejects one, so check with `inspect`. */
-  send(commands: readonly ProxyCommand[]): Promise<void>;
+  send(commands: readonly HaproxyCommand[]): Promise<void>;
   /** Returns each address, as `IP:PORT`, to which any HAProxy worker has a connection. */
   connections(): Promise<ReadonlySet<string>>;
 }

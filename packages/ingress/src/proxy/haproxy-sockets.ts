@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
 import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
-import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import { firstHaproxyAlert } from './haproxy-check.ts';
 
 const responseTimeoutMs = 5_000;
@@ -12,7 +12,7 @@ const reloadTimeoutMs = 120_000;
 const commandsPerLine = 40;
 
 /** @param runtime - the directory of the sockets */
-export async function inspectHaproxy(runtime: string): Promise<RunningProxy | null> {
+export async function inspectHaproxy(runtime: string): Promise<HaproxyRuntimeState | null> {
   const path = join(runtime, 'admin.sock');
   // Retry, because a worker that is exiting may truncate its response.
   for (let attempt = 0; attempt < 3; attempt++) {
@@ -25,7 +25,7 @@ export async function inspectHaproxy(runtime: string): Promise<RunningProxy | nu
 
 export async function sendHaproxyCommands(
   runtime: string,
-  commands: readonly ProxyCommand[],
+  commands: readonly HaproxyCommand[],
 ): Promise<void> {
   for (let at = 0; at < commands.length; at += commandsPerLine) {
     const line = commands

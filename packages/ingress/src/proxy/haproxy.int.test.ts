@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createKey, createRouteAuthority, issueForHost, publicKeyOf } from '@muster/trust';
+import { createKey, createRouteAuthority, issueHostCertificate, publicKeyOf } from '@muster/trust';
 import { EntryMachine, haproxies } from '../testing/entry-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
@@ -26,7 +26,9 @@ async function certificate(host: string): Promise<{ ca: string; key: string; pem
   return {
     ca: authority.cert,
     key,
-    pem: key + (await issueForHost(authority, { publicKey: publicKeyOf(key), host }, Date.now())),
+    pem:
+      key +
+      (await issueHostCertificate(authority, { publicKey: publicKeyOf(key), host }, Date.now())),
   };
 }
 

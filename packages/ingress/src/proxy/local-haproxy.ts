@@ -4,10 +4,15 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core';
 import type { Config } from '@muster/host';
-import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
-import { certificateFile, proxyFile, renderCrtList } from '../haproxy/config-file.ts';
+import {
+  errorCode,
+  readFileIfPresent,
+  fallbackOnErrorCodes,
+  writeFileAtomically,
+} from '@muster/host';
+import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
 import { proxyCredentialsIn } from '../haproxy/structure.ts';
-import type { ProxyCommand, RunningProxy } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxyMachineSettings, ProxyStructure } from '../haproxy/config-file.ts';
 import type { BackendTables } from '../haproxy/tables.ts';
 import { remoteAddressesOfUser } from './connections.ts';
@@ -20,7 +25,7 @@ import {
 } from './haproxy-check.ts';
 import type { ProxyUser } from './haproxy-check.ts';
 import { inspectHaproxy, reloadHaproxy, sendHaproxyCommands } from './haproxy-sockets.ts';
-import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
+import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
 
 interface LocalOptions {
   readonly config: Pick<Config, 'state' | 'runtime'>;
@@ -35,7 +40,7 @@ interface LocalOptions {
  * Controls the HAProxy of this machine. Its directories are beside those of musterd, which HAProxy
  * may not enter. musterd's state is a comment in HAProxy's file, so that both change atomically.
  */
-export class LocalHaproxy implements ProxyHost {
+export class LocalHaproxy implements HaproxyDriver {
   readonly #options: LocalOptions;
   readonly #directory: string;
   readonly #certificates: string;
@@ -49,13 +54,13 @@ export class LocalHaproxy implements ProxyHost {
     this.#runtime = `${join(options.config.runtime, '.')}-proxy`;
   }
 
-  async load(): Promise<StoredProxy | null> {
+  async load(): Promise<PersistedProxyState | null> {
     const text = await readFileIfPresent(join(this.#directory, 'haproxy.cfg'));
     const [, sum, json = ''] = /\n# state 1 (\w+) ([^\n]+)\n$/.exec(text ?? '') ?? [];
-    return sum === checksum(json) ? (JSON.parse(json) as StoredProxy) : null;
+    return sum === checksum(json) ? (JSON.parse(json) as PersistedProxyState) : null;
   }
 
-  async save(stored: StoredProxy): Promise<void> {
+  async save(stored: PersistedProxyState): Promise<void> {
     const json = JSON.stringify(stored);
     const { structure, trial, tables } = stored;
     let text = await this.#textOf(trial ?? structure, tables);
@@ -69,7 +74,7 @@ export class LocalHaproxy implements ProxyHost {
   }
 
   async certificates(): Promise<ReadonlySet<string>> {
-    return new Set(await readdir(this.#certificates).catch(unlessCode(['ENOENT'], [])));
+    return new Set(await readdir(this.#certificates).catch(fallbackOnErrorCodes(['ENOENT'], [])));
   }
 
   addCertificate(file: string, value: Uint8Array): Promise<void> {
@@ -77,7 +82,7 @@ export class LocalHaproxy implements ProxyHost {
   }
 
   async prune(structure: ProxyStructure): Promise<void> {
-    const used = new Set([...proxyCredentialsIn(structure).values()].map(certificateFile));
+    const used = new Set([...proxyCredentialsIn(structure).values()].map(certificateFileName));
     used.add(renderCrtList(structure).file);
     for (const file of await this.certificates())
       if (!used.has(file)) await rm(join(this.#certificates, file), { force: true });
@@ -112,11 +117,11 @@ export class LocalHaproxy implements ProxyHost {
     return message && redactDirectiveValues(message, (await this.load())?.trial?.directives ?? []);
   }
 
-  inspect(): Promise<RunningProxy | null> {
+  inspect(): Promise<HaproxyRuntimeState | null> {
     return inspectHaproxy(this.#runtime);
   }
 
-  send(commands: readonly ProxyCommand[]): Promise<void> {
+  send(commands: readonly HaproxyCommand[]): Promise<void> {
     return sendHaproxyCommands(this.#runtime, commands);
   }
 
@@ -135,7 +140,7 @@ export class LocalHaproxy implements ProxyHost {
     if (((await readFileIfPresent(list)) ?? '') !== text) await this.#write(list, text);
     // A kernel that has IPv6 binds `::` even if no interface has such an address.
     const hasIpv6 = (await readFileIfPresent('/proc/net/if_inet6')) !== null;
-    return proxyFile(structure, tables, {
+    return renderHaproxyConfig(structure, tables, {
       certificates: this.#certificates,
       runtime: this.#runtime,
       addresses: hasIpv6 ? ['0.0.0.0', '::'] : ['0.0.0.0'],

@@ -1,18 +1,18 @@
 import { VirtualClock } from '@muster/core/testing';
-import { backendOf, enabledServerNames } from '../haproxy/tables.ts';
+import { backendNameOf, enabledServerNames } from '../haproxy/tables.ts';
 import { proxyConfigHash } from '../haproxy/config-file.ts';
 import { ProxyRecords } from '../testing/proxy-records.ts';
-import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
-import { ProxyKeeper } from './proxy-controller.ts';
+import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
+import { ProxyController } from './proxy-controller.ts';
 
 const never = new Promise<never>(() => undefined);
 const log = { debug: jest.fn(), info: jest.fn(), warn: jest.fn(), error: jest.fn() };
 
 let clock: VirtualClock;
 let records: ProxyRecords;
-let keeper: ProxyKeeper;
+let keeper: ProxyController;
 let end: AbortController;
-let file: StoredProxy | null;
+let file: PersistedProxyState | null;
 let worker: { hash: string; servers: Map<string, boolean> } | null;
 let host: ReturnType<typeof slowHost>;
 
@@ -27,12 +27,12 @@ function readFile(): typeof worker {
 function slowHost() {
   return {
     load: async () => file,
-    save: jest.fn(async (stored: StoredProxy) => void (file = stored)),
+    save: jest.fn(async (stored: PersistedProxyState) => void (file = stored)),
     certificates: async () => new Set<string>(),
     addCertificate: async () => undefined,
     prune: async () => undefined,
     removeAll: async () => void (file = null),
-    check: jest.fn<Promise<string | null>, Parameters<ProxyHost['check']>>(async () => null),
+    check: jest.fn<Promise<string | null>, Parameters<HaproxyDriver['check']>>(async () => null),
     reload: jest.fn(async (signal: AbortSignal) => {
       const next = readFile();
       await clock.sleep(3000, signal);
@@ -50,7 +50,7 @@ function slowHost() {
         if ('server' in each) worker?.servers.set(each.server, each.type === 'enable');
     },
     connections: async () => new Set<string>(),
-  } satisfies ProxyHost;
+  } satisfies HaproxyDriver;
 }
 
 function served(by = worker): number[] {
@@ -62,7 +62,7 @@ function served(by = worker): number[] {
 async function boot(isOffline = false): Promise<void> {
   end = new AbortController();
   worker = null;
-  keeper = new ProxyKeeper({ ...records.parts, host, clock, log });
+  keeper = new ProxyController({ ...records.parts, host, clock, log });
   void keeper.run(end.signal);
   const started = keeper.provide({ isOffline }, end.signal).then(() => (worker = readFile()));
   await Promise.all([started, clock.advance(21_000)]);
@@ -136,7 +136,7 @@ test.each([
 test.each([true, false])(
   'a removed path goes to the wider route, if plain: %s',
   async (isPlain) => {
-    const table = () => file?.tables[backendOf('a.test/api')]?.servers.map(({ port }) => port);
+    const table = () => file?.tables[backendNameOf('a.test/api')]?.servers.map(({ port }) => port);
     records.route('a.test', ['/', '/api']);
     await clock.advance(10_000);
     expect(table()).toBeUndefined();

@@ -23,7 +23,7 @@ const retryMs = 2_000;
  * files and records. On other machines it checks once for leftovers of an earlier musterd, and then
  * idles.
  */
-export class ProxyKeeper implements LocalProxy {
+export class ProxyController implements LocalProxy {
   readonly #parts: ProxyDependencies;
   #leftoverCheck: Promise<void> | null = null;
   #isWanted = false;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { FetchValue, ProxyUnit } from '@muster/agent';
+import type { FetchCredentialValue, ProxyUnit } from '@muster/agent';
 import { MusterError, Mutex } from '@muster/core';
 import type {
   Address,
@@ -12,27 +12,27 @@ import type {
 } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { BackendServer } from '../haproxy/tables.ts';
-import type { RunningProxy } from '../haproxy/commands.ts';
+import type { HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxySourceRecords } from '../haproxy/structure.ts';
-import type { ProxyHost, StoredProxy } from './haproxy-driver.ts';
+import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
 import type { ConnectionProbe } from './reachability.ts';
 
 export interface ProxyDependencies {
-  readonly host: ProxyHost;
+  readonly host: HaproxyDriver;
   readonly registry: {
     readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
     readonly addresses: WatchedRecords<Address>;
     readonly credentials: WatchedRecords<Credential>;
     readonly proxy: Pick<ProxyRegistry, 'routes' | 'acme' | 'publish'>;
   };
-  readonly fetch: FetchValue;
+  readonly fetch: FetchCredentialValue;
   /** Tests the connection to a server. If absent, all servers count as reachable. */
   readonly connect?: ConnectionProbe;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-const nothing: StoredProxy = {
+const nothing: PersistedProxyState = {
   structure: { hosts: [], directives: [], thumbprint: null, isPartial: true },
   trial: null,
   tables: {},
@@ -46,20 +46,20 @@ export class ProxyState {
   /** The state of the proxy's unit. Null until the agent has reported it. */
   unit: ProxyUnit | null = null;
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
-  running: RunningProxy | null = null;
+  running: HaproxyRuntimeState | null = null;
   unreachable: readonly BackendServer[] = [];
   readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
-  #stored: StoredProxy;
+  #stored: PersistedProxyState;
   readonly #writes = new Mutex();
 
-  constructor(parts: ProxyDependencies, stored: StoredProxy | null) {
+  constructor(parts: ProxyDependencies, stored: PersistedProxyState | null) {
     this.#parts = parts;
     this.#stored = stored ?? nothing;
   }
 
   /** The state in HAProxy's configuration file. It changes only after a write has succeeded. */
-  get stored(): StoredProxy {
+  get stored(): PersistedProxyState {
     return this.#stored;
   }
 
@@ -80,7 +80,7 @@ export class ProxyState {
   }
 
   /** Writes the file if `changes` alter it. Without an argument, it writes unconditionally. */
-  save(changes?: Partial<StoredProxy>): Promise<void> {
+  save(changes?: Partial<PersistedProxyState>): Promise<void> {
     return this.#writes.run(async () => {
       const next = { ...this.#stored, ...changes };
       if (changes === undefined || !isDeepStrictEqual(next, this.#stored))

@@ -2,11 +2,11 @@ import { linkSignals } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Machine } from '@muster/core';
 import type { CertificateOrder, RouteCertificate } from '@muster/core/routes';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, MemoryStore, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { sha256 } from '@muster/trust';
-import { CertificateKeeper } from '../certificates/certificate-controller.ts';
-import type { IssuedCertificate, Issuers } from '../certificates/issuers.ts';
+import { CertificateController } from '../certificates/certificate-controller.ts';
+import type { IssuedCertificate, CertificateIssuers } from '../certificates/issuers.ts';
 
 export const dayMs = 24 * 3600_000;
 export const directory = 'https://ca.test/directory';
@@ -95,7 +95,7 @@ export class CertificateCluster {
       return store.txn(request).finally(step);
     };
     const registry = this.#open(machine, { ...store, txn });
-    const keeper = new CertificateKeeper({
+    const keeper = new CertificateController({
       ...this.#parts(),
       issuers: this.#issuers(),
       stopSignal,
@@ -112,12 +112,12 @@ export class CertificateCluster {
     }
   }
 
-  #issuers(): Issuers {
+  #issuers(): CertificateIssuers {
     return {
       createAuthority: async () => ({ cert: `CA ${++this.#keys}`, key: 'SECRET of the CA' }),
       issueInternal: async (_, host) => this.certificate(host),
       createAccountKey: () => `SECRET of account ${++this.#keys}`,
-      thumbprintOf: () => thumbprint,
+      accountThumbprint: () => thumbprint,
       answersChallenge: async () => this.pathWorks(),
       order: async ({ host }, signal) => {
         this.asked.push({ host, at: this.clock.now(), stored: this.order(host) });
@@ -133,7 +133,7 @@ export class CertificateCluster {
   }
 
   #open(machineId: string, store: Store): Registry {
-    const knownStore = new MemoryKnownStore();
+    const knownStore = new MemoryIdentityStore();
     const registry = openRegistryOn(store, {
       ...this.#parts(),
       prefix: '/muster',

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '@muster/core';
 import { findProxyUser } from '../proxy/haproxy-check.ts';
 import { LocalHaproxy } from '../proxy/local-haproxy.ts';
-import { ProxyKeeper } from '../proxy/proxy-controller.ts';
+import { ProxyController } from '../proxy/proxy-controller.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { ProxyRecords } from './proxy-records.ts';
 
@@ -71,7 +71,7 @@ export class EntryMachine {
   readonly httpsPort = 18_443;
   readonly records = new ProxyRecords();
   readonly host: CountingHaproxy;
-  keeper: ProxyKeeper;
+  keeper: ProxyController;
   /** The logs of the keeper and of HAProxy. */
   log = '';
   /** The keeper's clock is ahead by this time. */
@@ -248,10 +248,10 @@ export class EntryMachine {
     fs.rmSync(this.directory, { recursive: true });
   }
 
-  #startKeeper(): ProxyKeeper {
+  #startKeeper(): ProxyController {
     const note = (...parts: unknown[]): void => void (this.log += `${JSON.stringify(parts)}\n`);
     const log = { debug: note, info: note, warn: note, error: note };
-    const keeper = new ProxyKeeper({
+    const keeper = new ProxyController({
       ...this.records.parts,
       host: this.host,
       clock: this.#clock,

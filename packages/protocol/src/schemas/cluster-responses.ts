@@ -1,5 +1,11 @@
 import * as Type from '@sinclair/typebox';
-import { accessRoles, causeCodes, desiredStates, packings, rebalanceEnds } from '@muster/core';
+import {
+  accessRoles,
+  causeCodes,
+  desiredStates,
+  packingStrategies,
+  rebalanceEndReasons,
+} from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { absentMachine, brakeResponse } from './machine-responses.ts';
 import { move, plannedMove } from './move-responses.ts';
@@ -22,7 +28,7 @@ export const versionResponse = Type.Object(
 
 export const policyResponse = Type.Object(
   {
-    placement: enumOf(packings, {
+    placement: enumOf(packingStrategies, {
       description:
         'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
     }),
@@ -43,7 +49,7 @@ export const rebalanceResponse = Type.Object(
     moves: Type.Array(move, { description: 'The moves that are under way.' }),
     end: nullable(
       Type.Object({
-        type: enumOf(rebalanceEnds, {
+        type: enumOf(rebalanceEndReasons, {
           description: '`failed`: a unit failed or ended on its new machine.',
         }),
         reason,

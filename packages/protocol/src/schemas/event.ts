@@ -2,8 +2,8 @@ import type {
   Assignment,
   Brake,
   ChangeFailure,
-  Holder,
-  Loss,
+  Identity,
+  MachineLoss,
   Machine,
   MachineSettings,
   Maintenance,
@@ -14,7 +14,7 @@ import type {
   UnitState,
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
-import type { GroupPatch } from './update-schemas.ts';
+import type { UpdateGroupPatch } from './update-schemas.ts';
 import type { RecordTransition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
@@ -114,9 +114,9 @@ export type MaintenanceEventType =
   | 'machine-drained'
   | Extract<EventType, `reboot-${string}`>;
 
-type GroupFacts = Required<GroupPatch> & { readonly name: string };
+type GroupFacts = Required<UpdateGroupPatch> & { readonly name: string };
 type MaintenanceFacts = Pick<Maintenance, 'cordon' | 'task'>;
-type LossFacts = Pick<Loss, 'isForgotten'>;
+type LossFacts = Pick<MachineLoss, 'isForgotten'>;
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
 type BrakeFacts = Pick<Brake, 'isOn' | 'machines'>;
 
@@ -195,7 +195,7 @@ type EventDetails =
   | { readonly type: 'updates-changed'; readonly details: RecordTransition<GroupFacts> }
   | {
       readonly type: 'certificate-issued' | 'certificate-revoked';
-      readonly details: Pick<Holder, 'name' | 'role' | 'token'>;
+      readonly details: Pick<Identity, 'name' | 'role' | 'token'>;
     }
   | { readonly type: 'brake-on' | 'brake-off'; readonly details: RecordTransition<BrakeFacts> }
   | {

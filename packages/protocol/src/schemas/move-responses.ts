@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { departures, drainStates, moveOrders, rebootStates } from '@muster/core';
+import { drainDepartureTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { enumOf, nullable, uint } from './schema.ts';
 
@@ -98,7 +98,7 @@ export const drainResponse = Type.Object(
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        type: enumOf(departures, {
+        type: enumOf(drainDepartureTypes, {
           description:
             '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
         }),

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { acceptanceOutcomes, holdStates } from '@muster/core/recovery';
+import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
 import { machine, revision, silentSince } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
 import { enumOf, nullable, strictObject } from './schema.ts';
@@ -12,7 +12,7 @@ const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in h
 const copy = Type.Object({
   unit: Type.String(),
   machine: nullable(machine, { description: 'null: the leader has yet to choose one.' }),
-  outcome: enumOf(acceptanceOutcomes, {
+  outcome: enumOf(restoreAcceptanceOutcomes, {
     description:
       '`kept-…`: the copy is left alone, because the cluster lacks the unit, has another text, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the hold.',
   }),
@@ -36,7 +36,9 @@ export const restoreResponse = Type.Object(
         id: Type.String(),
         savedAt: time,
         at: time,
-        hold: enumOf(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
+        hold: enumOf(restoreHoldStates, {
+          description: '`accepted`: the leader is ending the hold.',
+        }),
       }),
       { description: 'null: muster has never restored this cluster.' },
     ),

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { maxUnitsAtOnce } from '@muster/core';
+import { maxUnitsPerRequest } from '@muster/core';
 
 /**
  * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`index.ts`), its
@@ -30,7 +30,7 @@ export interface ValidationMessages {
 }
 
 /** The largest array that a request may contain. */
-const maxItems = maxUnitsAtOnce;
+const maxItems = maxUnitsPerRequest;
 
 Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, value) =>
   schema.enum.includes(value),

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { serverOccupations, strayReasons } from '@muster/core/recovery';
+import { serverBusyReasons, strayMachineReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
 import { enumOf, nullable, uint } from './schema.ts';
 
@@ -45,7 +45,7 @@ const report = Type.Object(
       ),
     ),
     strays: Type.Optional(
-      Type.Array(Type.Object({ reason: enumOf(strayReasons), address: Type.String() }), {
+      Type.Array(Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }), {
         description: 'Machines of the cluster that answer it, but do not follow its store.',
       }),
     ),
@@ -70,7 +70,7 @@ const server = Type.Object(
       { description: 'Its member of etcd, as the asked machine sees it. null: it has none.' },
     ),
     health: nullable(report, { description: 'null: its musterd does not report.' }),
-    busy: Type.Optional(enumOf(serverOccupations, { description: 'Why it need not answer now.' })),
+    busy: Type.Optional(enumOf(serverBusyReasons, { description: 'Why it need not answer now.' })),
   },
   { title: 'Server' },
 );

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { noticeOutcomes } from '@muster/core/recovery';
+import { restoreNoticeOutcomes } from '@muster/core/recovery';
 import { enumOf, nullable, strictObject, uint } from './schema.ts';
 
 export const signedNotice = strictObject(
@@ -26,4 +26,4 @@ export const storeReportResponse = Type.Object({
   }),
 });
 
-export const noticeResponse = Type.Object({ outcome: enumOf(noticeOutcomes) });
+export const noticeResponse = Type.Object({ outcome: enumOf(restoreNoticeOutcomes) });

@@ -4,9 +4,9 @@ import {
   conditions,
   desiredStates,
   exitCodes,
-  pendingCodes,
-  roles,
-  verdicts,
+  pendingUnitCodes,
+  assignmentRoles,
+  machineVerdicts,
 } from '@muster/core';
 import { failedChange } from './change-responses.ts';
 import {
@@ -25,7 +25,7 @@ const desiredState = enumOf(desiredStates, { description: 'What users asked for.
 const project = Type.Optional(
   Type.String({ description: 'The project that the unit belongs to, if there is one.' }),
 );
-const role = enumOf(roles, {
+const role = enumOf(assignmentRoles, {
   description:
     '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
 });
@@ -232,7 +232,7 @@ export const statesResponse = Type.Object(
           description: 'The absent machine that has the unit. null: none has it.',
         }),
         code: Type.Optional(
-          enumOf(pendingCodes, {
+          enumOf(pendingUnitCodes, {
             description: '`reason` for programs. Later versions may add codes.',
           }),
         ),
@@ -349,7 +349,7 @@ const explanation = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        verdict: enumOf(verdicts, { description: 'How the machine relates to the unit.' }),
+        verdict: enumOf(machineVerdicts, { description: 'How the machine relates to the unit.' }),
         reason,
         blockedBy: Type.Optional(
           Type.String({ description: 'The unit that is in the way there.' }),

@@ -124,7 +124,7 @@ export const rebootBegunResponse = Type.Object(
   { title: 'RebootBegun' },
 );
 
-export type GroupPatch = BodyOf<typeof updateGroupPatch>;
+export type UpdateGroupPatch = BodyOf<typeof updateGroupPatch>;
 export type UpdateGroupWrittenBody = BodyOf<typeof updateGroupResponse>;
 export type UpdatesBody = BodyOf<typeof updatesResponse>;
 export type RebootBegunBody = BodyOf<typeof rebootBegunResponse>;

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { CredentialFiles } from '@muster/agent';
 import type { Revision } from '@muster/core';
 import type { Config } from '@muster/host';
-import { readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
-import { SecretLinks } from '@muster/systemd';
+import { readFileIfPresent, fallbackOnErrorCodes, writeFileAtomically } from '@muster/host';
+import { PodmanSecretLinks } from '@muster/systemd';
 
 /** The directories besides `/run/credstore` in which systemd looks up a credential by name. */
 const hostStores = [
@@ -55,7 +55,7 @@ export class DiskCredentialFiles implements CredentialFiles {
   readonly #revisions: string;
   /** Has a marker file for each podman secret that muster created, so only these are removed. */
   readonly #linked: string;
-  readonly #links: SecretLinks;
+  readonly #links: PodmanSecretLinks;
 
   constructor({ root, state, runtime, env }: DiskOptions) {
     this.#root = root;
@@ -64,7 +64,7 @@ export class DiskCredentialFiles implements CredentialFiles {
     this.#copies = join(state, 'credstore');
     this.#revisions = join(state, 'credential-revisions');
     this.#linked = join(state, 'credential-secrets');
-    this.#links = new SecretLinks(this.#installed, env);
+    this.#links = new PodmanSecretLinks(this.#installed, env);
   }
 
   async list(): Promise<ReadonlyMap<string, Revision>> {
@@ -167,4 +167,4 @@ async function write(directory: string, name: string, content: string | Uint8Arr
 }
 
 const digestOf = (value: Uint8Array): string => createHash('sha256').update(value).digest('hex');
-const nullIfMissing = unlessCode(['ENOENT'], null);
+const nullIfMissing = fallbackOnErrorCodes(['ENOENT'], null);

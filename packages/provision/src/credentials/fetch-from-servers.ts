@@ -1,7 +1,7 @@
-import type { FetchValue } from '@muster/agent';
+import type { FetchCredentialValue } from '@muster/agent';
 import { createApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
-import { readApiTls, readMembership, tlsPaths, urlOf } from '@muster/host';
+import { readApiTls, readMembership, tlsPaths, serviceUrl } from '@muster/host';
 import { serverName } from '@muster/trust';
 
 const timeoutMs = 3_000;
@@ -13,7 +13,10 @@ const timeoutMs = 3_000;
  * @param reachable - returns the server whose etcd is in use. When that changes, the new server is
  *   asked first.
  */
-export function serverCredentialFetcher(state: string, reachable: () => string | null): FetchValue {
+export function serverCredentialFetcher(
+  state: string,
+  reachable: () => string | null,
+): FetchCredentialValue {
   let lastReachable: string | null = null;
   let lastGood: string | null = null;
   return async (name) => {
@@ -26,7 +29,7 @@ export function serverCredentialFetcher(state: string, reachable: () => string |
     const failures = new Set<string>();
     for (const address of membership.servers.toSorted((a, b) => rank(a) - rank(b))) {
       try {
-        const client = createApiClient({ endpoint: urlOf(address, 'api'), tls, timeoutMs });
+        const client = createApiClient({ endpoint: serviceUrl(address, 'api'), tls, timeoutMs });
         const found = await client.credentialValue(name);
         lastGood = address;
         return found;

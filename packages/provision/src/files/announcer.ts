@@ -1,6 +1,6 @@
 import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-import type { TreeParts } from './tree-parts.ts';
+import type { MachineTreesOptions } from './tree-parts.ts';
 
 /** How often a non-empty store is listed, to notice trees that someone has deleted by hand. */
 const listEveryMs = 10_000;
@@ -9,13 +9,13 @@ export const idleResyncMs = 24 * 3600_000;
 /** Keeps this machine's `copy/` keys in etcd in sync with the complete trees on its disk. */
 export class TreeAnnouncer {
   readonly loop: ReconcileLoop;
-  readonly #parts: TreeParts;
+  readonly #parts: MachineTreesOptions;
   readonly #onListed: () => void;
   #listed: readonly Digest[] = [];
   readonly #mutex = new Mutex();
 
   /** @param onListed - is called when the set of stored trees has changed */
-  constructor(parts: TreeParts, onListed: () => void) {
+  constructor(parts: MachineTreesOptions, onListed: () => void) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#onListed = onListed;

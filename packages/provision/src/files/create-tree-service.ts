@@ -7,8 +7,8 @@ import type { Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
 import type { Metrics } from '@muster/telemetry';
 import { MachineTrees } from './machine-trees.ts';
-import { openTreeTimestampsFile, storeDirectory } from './store-files.ts';
-import type { TreeParts } from './tree-parts.ts';
+import { openTreeTimestampsFile, treeStoreDirectory } from './store-files.ts';
+import type { MachineTreesOptions } from './tree-parts.ts';
 import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
 
 /** Manages the trees of `Files=` on this machine's disk. */
@@ -20,7 +20,7 @@ export interface TreeService {
   readonly close: () => Promise<void>;
 }
 
-interface TreeServiceOptions extends Pick<TreeParts, 'architecture' | 'peers'> {
+interface TreeServiceOptions extends Pick<MachineTreesOptions, 'architecture' | 'peers'> {
   readonly assignments: AssignmentStore;
 }
 
@@ -32,7 +32,7 @@ export function createTreeService(
   const log = context.log.child({ component: 'files' });
   let updateMachine: UpdateMachine | null = null;
   const reserveBytes = (): number => running.machine.capacity.reserved?.diskBytes ?? 0;
-  const directory = storeDirectory(config.state);
+  const directory = treeStoreDirectory(config.state);
   const store = openTreeStore({ directory, reserveBytes, log });
   const trees = new MachineTrees({
     machine: running.machine.id,

@@ -1,8 +1,8 @@
 import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
-import { isSpareCopy } from '@muster/core/files';
+import { isSpareTreeCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { TreeAnnouncer } from './announcer.ts';
-import type { TreeParts, TreeTimestamps } from './tree-parts.ts';
+import type { MachineTreesOptions, TreeTimestamps } from './tree-parts.ts';
 
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;
@@ -17,7 +17,7 @@ const claimMs = 60_000;
 
 /** Garbage-collects unneeded trees and files, and verifies the remaining trees once a week. */
 export class TreeJanitor {
-  readonly #parts: TreeParts;
+  readonly #parts: MachineTreesOptions;
   readonly #announcer: TreeAnnouncer;
   readonly #loop: ReconcileLoop;
   readonly #startedAt: number;
@@ -29,7 +29,7 @@ export class TreeJanitor {
   #prunedAt = -Infinity;
   readonly #surveys = new Mutex();
 
-  constructor(parts: TreeParts, announcer: TreeAnnouncer) {
+  constructor(parts: MachineTreesOptions, announcer: TreeAnnouncer) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#announcer = announcer;
@@ -117,7 +117,7 @@ export class TreeJanitor {
     const others = digests.filter((digest) => !(keepers.includes(machine) && trees.has(digest)));
     const spare: Digest[] = [];
     for (const digest of await this.#unused(others)) {
-      if (isSpareCopy(machine, await registry.standing(digest))) spare.push(digest);
+      if (isSpareTreeCopy(machine, await registry.standing(digest))) spare.push(digest);
     }
     return spare;
   }
@@ -143,7 +143,7 @@ export class TreeJanitor {
     const ended = untilAborted(over.signal);
     const withdraw = async (): Promise<boolean> => {
       const standing = await registry.standing(digest);
-      if (!isSpareCopy(machine, standing) || this.#isClaimed(digest)) return false;
+      if (!isSpareTreeCopy(machine, standing) || this.#isClaimed(digest)) return false;
       if (!(await registry.withdraw(digest, standing)) || this.#isClaimed(digest)) return false;
       // From here on, a new claim cannot stop the removal, and waits until the tree is gone.
       this.#removals.set(digest, ended);

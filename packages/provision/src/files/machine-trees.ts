@@ -1,31 +1,31 @@
 import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import type { Digest, Manifest, Selection, TreeStore, TreeSupply } from '@muster/core/files';
+import type { Digest, Manifest, FileSelection, TreeStore, TreeProvider } from '@muster/core/files';
 import { TreeAnnouncer } from './announcer.ts';
 import { TreeJanitor } from './janitor.ts';
 import { TreeReplicator } from './replicator.ts';
 import { SharedTransfers } from './transfers.ts';
 import { TreeFetch } from './tree-fetch.ts';
 import type { ProgressCallback } from './tree-fetch.ts';
-import type { TreeParts } from './tree-parts.ts';
+import type { MachineTreesOptions } from './tree-parts.ts';
 
 /**
  * Manages the trees of one machine: it fetches, announces, checks and removes them. Each of these
  * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
  */
-export class MachineTrees implements TreeSupply {
+export class MachineTrees implements TreeProvider {
   readonly architecture: string;
   /** The store for the API. It protects an uploaded tree from removal until its record exists. */
   readonly served: TreeStore;
-  readonly #parts: TreeParts;
+  readonly #parts: MachineTreesOptions;
   readonly #announcer: TreeAnnouncer;
   readonly #replicator: TreeReplicator;
   readonly #janitor: TreeJanitor;
   readonly #transfers = new SharedTransfers((...call) => this.#fetch(...call));
   readonly #changed: Listeners;
 
-  constructor(parts: TreeParts) {
+  constructor(parts: MachineTreesOptions) {
     this.architecture = parts.architecture;
     this.#parts = parts;
     this.#changed = new Listeners(parts.log);
@@ -123,7 +123,7 @@ export class MachineTrees implements TreeSupply {
     }
   }
 
-  async *#send(digest: Digest, selection: Selection): AsyncGenerator<Uint8Array> {
+  async *#send(digest: Digest, selection: FileSelection): AsyncGenerator<Uint8Array> {
     for await (const chunk of this.#parts.store.send(digest, selection)) {
       this.#parts.observer?.transferred('sent', chunk.length);
       yield chunk;

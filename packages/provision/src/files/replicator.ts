@@ -2,7 +2,7 @@ import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
 import { idleResyncMs } from './announcer.ts';
-import type { TreeParts } from './tree-parts.ts';
+import type { MachineTreesOptions } from './tree-parts.ts';
 
 /**
  * Concurrency limits. `unsafe` trees still lack enough copies, and an upload is waiting for them,
@@ -21,7 +21,7 @@ const roomCheckMs = 10 * 60_000;
  */
 export class TreeReplicator {
   readonly loop: ReconcileLoop;
-  readonly #parts: TreeParts;
+  readonly #parts: MachineTreesOptions;
   readonly #fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>;
   /** The running transfers, and the failed ones that are waiting for their retry. */
   readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
@@ -33,7 +33,10 @@ export class TreeReplicator {
   /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
 
-  constructor(parts: TreeParts, fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>) {
+  constructor(
+    parts: MachineTreesOptions,
+    fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>,
+  ) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#fetch = fetch;

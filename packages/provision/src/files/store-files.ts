@@ -1,50 +1,50 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isRecord, StateFile, unlessCode } from '@muster/host';
-import type { TreeNotes } from './tree-parts.ts';
+import { isJsonObject, StateFile, fallbackOnErrorCodes } from '@muster/host';
+import type { TreeTimestampsByDigest } from './tree-parts.ts';
 
-export function storeDirectory(state: string): string {
+export function treeStoreDirectory(state: string): string {
   return join(state, 'files');
 }
 
 /** Lists the complete trees without opening the store, which would wipe musterd's transfers. */
-export async function storedTrees(state: string): Promise<string[]> {
-  const trees = join(storeDirectory(state), 'trees');
+export async function listStoredTrees(state: string): Promise<string[]> {
+  const trees = join(treeStoreDirectory(state), 'trees');
   return (await namesIn(trees)).filter((digest) => existsSync(join(trees, digest, 'manifest')));
 }
 
 function namesIn(path: string): Promise<string[]> {
-  return readdir(path).catch(unlessCode(['ENOENT'], []));
+  return readdir(path).catch(fallbackOnErrorCodes(['ENOENT'], []));
 }
 
 /**
  * Removes the tree store and its timestamps. Neither musterd nor any unit may be running.
  * @param mayHaveOnlyCopies - if true, a store that contains trees is kept
  */
-export async function removeStore(
+export async function removeTreeStore(
   state: string,
   { mayHaveOnlyCopies }: { readonly mayHaveOnlyCopies: boolean },
 ): Promise<'kept' | 'removed'> {
-  const directory = storeDirectory(state);
+  const directory = treeStoreDirectory(state);
   if (mayHaveOnlyCopies && (await namesIn(join(directory, 'trees'))).length > 0) return 'kept';
   for (const name of await namesIn(directory))
     await rm(join(directory, name), { recursive: true, force: true });
   // The directory may be a mount point, or a link to another disk.
-  await rmdir(directory).catch(unlessCode(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
+  await rmdir(directory).catch(fallbackOnErrorCodes(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
   await rm(openTreeTimestampsFile(state).path, { force: true });
   return 'removed';
 }
 
-export function openTreeTimestampsFile(state: string): StateFile<TreeNotes> {
+export function openTreeTimestampsFile(state: string): StateFile<TreeTimestampsByDigest> {
   return new StateFile(join(state, 'files.json'), (value) => (areNotes(value) ? value : null));
 }
 
-function areNotes(value: unknown): value is TreeNotes {
-  return isRecord(value) && Object.values(value).every(isNote);
+function areNotes(value: unknown): value is TreeTimestampsByDigest {
+  return isJsonObject(value) && Object.values(value).every(isNote);
 }
 
 function isNote(note: unknown): boolean {
-  if (!isRecord(note) || typeof note['checkedAt'] !== 'number') return false;
+  if (!isJsonObject(note) || typeof note['checkedAt'] !== 'number') return false;
   return note['spareSince'] === null || typeof note['spareSince'] === 'number';
 }

@@ -1,12 +1,18 @@
 import { createHash } from 'node:crypto';
 import { MusterError } from '@muster/core';
 import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
-import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
+import type {
+  Digest,
+  Manifest,
+  FileSelection,
+  TreeSourceMachine,
+  TreeStore,
+} from '@muster/core/files';
 import { TransferRateMonitor } from './transfer-rate.ts';
 import type { MinTransferRate } from './transfer-rate.ts';
-import type { TreeParts, TreePeer } from './tree-parts.ts';
+import type { MachineTreesOptions, TreePeer } from './tree-parts.ts';
 
-type FetchParts = Omit<TreeParts, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
+type FetchParts = Omit<MachineTreesOptions, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
 export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
@@ -30,7 +36,7 @@ export class TreeFetch {
   readonly #signal: AbortSignal;
   readonly #failed = new Set<string>();
   readonly #slow = new Set<string>();
-  #keepers: readonly TreeSource[] = [];
+  #keepers: readonly TreeSourceMachine[] = [];
   #manifest: Manifest | null = null;
 
   constructor(parts: FetchParts, digest: Digest, progress: ProgressCallback, signal: AbortSignal) {
@@ -72,10 +78,10 @@ export class TreeFetch {
    * with a copy comes before the keepers, which spreads the load. The whole cluster is searched
    * only if no source is busy.
    */
-  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSource> {
+  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSourceMachine> {
     const { registry, machine } = this.#parts;
-    const key = (source: TreeSource): string => shuffleKey(machine, round, source.machine);
-    const order = (sources: readonly TreeSource[]): TreeSource[] =>
+    const key = (source: TreeSourceMachine): string => shuffleKey(machine, round, source.machine);
+    const order = (sources: readonly TreeSourceMachine[]): TreeSourceMachine[] =>
       sources
         .filter((source) => !this.#failed.has(source.machine))
         .toSorted((a, b) => (key(a) < key(b) ? -1 : 1));
@@ -105,7 +111,10 @@ export class TreeFetch {
   }
 
   /** Tries one source. It throws only for local errors, which another source would not fix. */
-  async #ask(source: TreeSource, pace: MinTransferRate): Promise<Manifest | 'busy' | 'failed'> {
+  async #ask(
+    source: TreeSourceMachine,
+    pace: MinTransferRate,
+  ): Promise<Manifest | 'busy' | 'failed'> {
     const { store, peers, clock, log, observer } = this.#parts;
     const { machine, apiUrl } = source;
     const watch = new TransferRateMonitor(pace, clock, this.#signal);
@@ -118,7 +127,7 @@ export class TreeFetch {
     try {
       const peer = await peers(machine, apiUrl).catch(blame);
       const manifest = (this.#manifest ??= await this.#readManifest(peer, watch).catch(blame));
-      const open = async (selection: Selection) => {
+      const open = async (selection: FileSelection) => {
         const chunks = watch.stream(peer.readTree(manifest.digest, selection, signal));
         return { selection, chunks: this.#bounded(chunks, manifest, blame) };
       };

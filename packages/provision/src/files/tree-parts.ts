@@ -1,11 +1,21 @@
 import type { Clock, Log } from '@muster/core';
-import type { CopyRegistry, Digest, Manifest, Selection, TreeStore } from '@muster/core/files';
+import type {
+  TreeCopyRegistry,
+  Digest,
+  Manifest,
+  FileSelection,
+  TreeStore,
+} from '@muster/core/files';
 import type { TreeObserver } from '@muster/telemetry';
 
 /** Reads trees from another machine. At its limit of streams, calls fail with the code `busy`. */
 export interface TreePeer {
   treeManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
-  readTree(digest: Digest, selection: Selection, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  readTree(
+    digest: Digest,
+    selection: FileSelection,
+    signal: AbortSignal,
+  ): AsyncIterable<Uint8Array>;
 }
 
 /** Says which trees this machine needs. Each method throws if it cannot tell. */
@@ -29,17 +39,20 @@ export interface TreeTimestamps {
   readonly spareSince: number | null;
 }
 
-export type TreeNotes = Readonly<Record<Digest, TreeTimestamps>>;
+export type TreeTimestampsByDigest = Readonly<Record<Digest, TreeTimestamps>>;
 
 /** The dependencies of `MachineTrees` and its loops. */
-export interface TreeParts {
+export interface MachineTreesOptions {
   readonly machine: string;
   readonly architecture: string;
   readonly store: TreeStore & { pathOf(digest: Digest): string };
-  readonly registry: CopyRegistry;
+  readonly registry: TreeCopyRegistry;
   readonly peers: (machine: string, apiUrl: string) => Promise<TreePeer>;
   readonly inUse: TreesInUse;
-  readonly notes: { load(): Promise<TreeNotes | null>; save(notes: TreeNotes): Promise<void> };
+  readonly notes: {
+    load(): Promise<TreeTimestampsByDigest | null>;
+    save(notes: TreeTimestampsByDigest): Promise<void>;
+  };
   /** Returns how many more bytes the store may take. It is negative if the reserve is in use. */
   readonly roomBytes: () => Promise<number>;
   /** Called when `Machine.lacksRoomForTrees` changes. */

@@ -12,8 +12,8 @@ import { openTreeStore, packFiles } from '@muster/files';
 import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import { TreeAnnouncer } from './announcer.ts';
 import { TreeJanitor } from './janitor.ts';
-import { openTreeTimestampsFile, removeStore, storeDirectory } from './store-files.ts';
-import { assignedTrees, installedTrees, mountedTrees, treesAtPaths } from './trees-in-use.ts';
+import { openTreeTimestampsFile, removeTreeStore, treeStoreDirectory } from './store-files.ts';
+import { assignedTrees, installedTrees, mountedTrees, treeDigestsInText } from './trees-in-use.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -43,7 +43,7 @@ async function add(store: TreeStore, text: string): Promise<string> {
 
 test('a tree stays on the disk while a process has it mounted, or a unit file names it', async () => {
   const clock = new VirtualClock();
-  const store = openTreeStore({ directory: storeDirectory(state), reserveBytes: () => 0, log });
+  const store = openTreeStore({ directory: treeStoreDirectory(state), reserveBytes: () => 0, log });
   const [mounted, named] = [await add(store, state), await add(store, 'named')];
   await add(store, 'spare');
   const [units, destination] = [join(state, 'units'), join(state, 'opt')];
@@ -96,23 +96,23 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
     unit.kill();
     await Promise.all([store.close(), registry.close()]);
   }
-  await removeStore(state, { mayHaveOnlyCopies: false });
-  await removeStore(state, { mayHaveOnlyCopies: false });
+  await removeTreeStore(state, { mayHaveOnlyCopies: false });
+  await removeTreeStore(state, { mayHaveOnlyCopies: false });
   expect(fs.readdirSync(state)).toEqual(['opt', 'units']);
 });
 
 test('a store that may have the only copy of a tree is not removed, but an empty one is', async () => {
-  const directory = storeDirectory(state);
+  const directory = treeStoreDirectory(state);
   const store = openTreeStore({ directory, reserveBytes: () => 0, log });
   try {
     const digest = await add(store, 'last');
-    await removeStore(state, { mayHaveOnlyCopies: true });
+    await removeTreeStore(state, { mayHaveOnlyCopies: true });
     expect(fs.readFileSync(join(store.pathOf(digest), 'a'), 'utf8')).toBe('last');
     await store.remove(digest, async () => true);
   } finally {
     await store.close();
   }
-  await removeStore(state, { mayHaveOnlyCopies: true });
+  await removeTreeStore(state, { mayHaveOnlyCopies: true });
   expect(fs.readdirSync(state)).toEqual([]);
 });
 
@@ -156,5 +156,5 @@ test('assignments count in etcd and on the disk, and one that cannot be read is 
 test('a container uses the trees of its image and its volumes', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const command = `podman run -v /files/trees/${a}/tree:/a localhost/muster-files:${b}-0123`;
-  expect(treesAtPaths(command)).toEqual([a, b]);
+  expect(treeDigestsInText(command)).toEqual([a, b]);
 });

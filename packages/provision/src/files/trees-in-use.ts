@@ -1,9 +1,9 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AgentRegistry, AssignmentStore } from '@muster/core';
-import { storedImageRepository, treesNamedIn } from '@muster/core/files';
+import { treeImageRepository, treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import { unlessCode } from '@muster/host';
+import { fallbackOnErrorCodes } from '@muster/host';
 
 /** Returns the trees that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedTrees(
@@ -20,19 +20,19 @@ export async function assignedTrees(
 }
 
 const treeInUse = new RegExp(
-  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${storedImageRepository}:)[0-9a-f]{64}`,
+  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${treeImageRepository}:)[0-9a-f]{64}`,
   'g',
 );
 
 /** Returns the digests of the trees whose store path or container image appears in a text. */
-export function treesAtPaths(text: string): Digest[] {
+export function treeDigestsInText(text: string): Digest[] {
   return [...new Set(text.match(treeInUse))];
 }
 
 /** Returns the trees that the unit files in `directory` refer to. */
 export async function installedTrees(directory: string): Promise<Digest[]> {
   const entries = await readdir(directory, { withFileTypes: true }).catch(
-    unlessCode(['ENOENT'], []),
+    fallbackOnErrorCodes(['ENOENT'], []),
   );
   const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
   return findIn(
@@ -65,8 +65,8 @@ export async function mountedTrees(proc = '/proc'): Promise<Digest[]> {
 async function findIn(paths: readonly string[], expected: readonly string[]): Promise<Digest[]> {
   const found = new Set<Digest>();
   for (const path of paths) {
-    const text = await readFile(path, 'latin1').catch(unlessCode(expected, ''));
-    for (const digest of treesAtPaths(text)) found.add(digest);
+    const text = await readFile(path, 'latin1').catch(fallbackOnErrorCodes(expected, ''));
+    for (const digest of treeDigestsInText(text)) found.add(digest);
   }
   return [...found];
 }

@@ -1,4 +1,4 @@
-import { hostsLines, MusterError, StoreUnavailableError } from '@muster/core';
+import { hostsFileLines, MusterError, StoreUnavailableError } from '@muster/core';
 import type { ComponentContext, UpdateMachine } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
@@ -27,7 +27,7 @@ export function createHostsController(
     lines: () => {
       if (!mayWriteNames())
         throw new StoreUnavailableError('the names of the cluster are not known yet');
-      return hostsLines(registry.addresses.snapshot().records.values());
+      return hostsFileLines(registry.addresses.snapshot().records.values());
     },
     onProblem: (problem) => {
       metrics.setHostsProblem(problem !== null);

@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core';
-import { unlessCode } from '@muster/host';
+import { fallbackOnErrorCodes } from '@muster/host';
 import type { Config } from '@muster/host';
 import { HostsFile } from './hosts-file.ts';
 import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';
@@ -38,13 +38,15 @@ export async function updateHostsFiles(
     await attempt(file.path, () => file.update(lines, watch));
   if (rootHosts !== undefined)
     await attempt(rootHosts, () =>
-      writeHostsInPlace(rootHosts, lines).catch(unlessCode(goneCodes, true)),
+      writeHostsInPlace(rootHosts, lines).catch(fallbackOnErrorCodes(goneCodes, true)),
     );
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
         await attempt(path, () =>
-          writeHostsInPlace(path, lines, containerHostsLimits).catch(unlessCode(goneCodes, true)),
+          writeHostsInPlace(path, lines, containerHostsLimits).catch(
+            fallbackOnErrorCodes(goneCodes, true),
+          ),
         );
       return true;
     });
@@ -53,7 +55,7 @@ export async function updateHostsFiles(
 }
 
 /** Removes the `.muster` lines while musterd is stopped. Returns the first problem, or null. */
-export async function removeNames(config: Config): Promise<string | null> {
+export async function removeNamesFromHostsFiles(config: Config): Promise<string | null> {
   if (config.machine.hosts === null) return null;
   const file = new HostsFile(config.machine.hosts);
   const problem = await updateHostsFiles({ file, run: podmanRunDirectory(config) }, []);
@@ -88,7 +90,7 @@ async function findContainerHosts(run: string, watch?: AddFileWatch): Promise<st
     const isName = typeof step === 'string';
     const found = paths.map(async (directory) => {
       watch?.(directory, isName ? step : undefined);
-      const entries = await readdir(directory).catch(unlessCode(goneCodes, []));
+      const entries = await readdir(directory).catch(fallbackOnErrorCodes(goneCodes, []));
       return entries
         .filter((entry) => (isName ? entry === step : step.test(entry)))
         .map((entry) => join(directory, entry));

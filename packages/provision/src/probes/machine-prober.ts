@@ -1,9 +1,9 @@
 import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { exitText, expandSpecifiers, messageOf } from '@muster/core';
-import type { CheckFault, Prober, ProbeRequest, ProbeResult } from '@muster/core';
-import { CheckCommands, ContainerHealth } from '@muster/systemd';
-import type { CheckCommandOptions, CommandEnd } from '@muster/systemd';
+import { formatProcessExit, expandSpecifiers, messageOf } from '@muster/core';
+import type { ProbeFailure, Prober, ProbeRequest, ProbeResult } from '@muster/core';
+import { CheckCommandRunner, ContainerHealth } from '@muster/systemd';
+import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd';
 import {
   describeProbe,
   outputExcerpt,
@@ -32,14 +32,14 @@ const containerFaults = {
 /** Runs the health checks of this machine's units: commands, podman's checks, HTTP and TCP. */
 export class MachineProber implements Prober {
   readonly #options: MachineProberOptions;
-  readonly #commands: CheckCommands;
+  readonly #commands: CheckCommandRunner;
   readonly #containers: ContainerHealth;
   #own = new BlockList();
   #ownReadAt = -Infinity;
 
   constructor(options: MachineProberOptions) {
     this.#options = options;
-    this.#commands = new CheckCommands(options);
+    this.#commands = new CheckCommandRunner(options);
     this.#containers = new ContainerHealth(options.env);
     this.#commands.removeLeftovers();
   }
@@ -108,10 +108,10 @@ export class MachineProber implements Prober {
   }
 }
 
-function answerOf(end: CommandEnd, timeoutMs: number): Omit<CheckFault, 'question'> {
+function answerOf(end: CheckCommandResult, timeoutMs: number): Omit<ProbeFailure, 'question'> {
   if (end.type === 'timeout') return { code: 'timeout', answer: timeoutMessage(timeoutMs) };
   const answer =
-    end.type === 'exited' ? exitText(end.exit) : `systemd cannot run it (${end.reason})`;
+    end.type === 'exited' ? formatProcessExit(end.exit) : `systemd cannot run it (${end.reason})`;
   return { code: 'exit', answer };
 }
 

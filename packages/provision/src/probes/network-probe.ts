@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import type { Socket } from 'node:net';
-import { formatTimeSpan, printable } from '@muster/core';
+import { formatTimeSpan, escapeControls } from '@muster/core';
 import type { Probe, ProbeRequest, ProbeResult } from '@muster/core';
 import { errorCode } from '@muster/host';
 
@@ -141,7 +141,7 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
 }
 
 export function outputExcerpt(answer: Buffer): string {
-  return printable(answer.toString().replace(/\s+/g, ' ').trim());
+  return escapeControls(answer.toString().replace(/\s+/g, ' ').trim());
 }
 
 export function timeoutMessage(timeoutMs: number): string {

@@ -1,13 +1,18 @@
 import { createHash } from 'node:crypto';
 import { NotFoundError, StoreUnavailableError } from '@muster/core';
 import { makeManifest } from '@muster/core/files';
-import type { Digest, Manifest, Selection } from '@muster/core/files';
+import type { Digest, Manifest, FileSelection } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryTreeStore } from '@muster/files';
-import { MemoryKnownStore, MemoryLeaseStore, MemoryStore, openRegistryOn } from '@muster/registry';
+import {
+  MemoryIdentityStore,
+  MemoryLeaseStore,
+  MemoryStore,
+  openRegistryOn,
+} from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { MachineTrees } from '../files/machine-trees.ts';
-import type { TreeNotes, TreePeer } from '../files/tree-parts.ts';
+import type { TreeTimestampsByDigest, TreePeer } from '../files/tree-parts.ts';
 
 export const [minute, hour, day] = [60_000, 3600_000, 24 * 3600_000];
 const ignore = (): void => undefined;
@@ -28,7 +33,7 @@ export class TreeCluster {
   readonly etcd = new MemoryStore();
   readonly machines = new Map<string, TreeMachine>();
   /** Each stream that was sent, as `from>to`, with the files that it was asked for. */
-  readonly streams: { route: string; selection: Selection }[] = [];
+  readonly streams: { route: string; selection: FileSelection }[] = [];
 
   /** @param trees - are on its disk before musterd starts */
   async add(id: string, ...trees: readonly Manifest[]): Promise<TreeMachine> {
@@ -87,9 +92,9 @@ export class TreeMachine {
   transactions = 0;
   readonly #cluster: TreeCluster;
   readonly #id: string;
-  readonly #knownStore = new MemoryKnownStore();
+  readonly #knownStore = new MemoryIdentityStore();
   readonly #leaseStore = new MemoryLeaseStore();
-  #notes: TreeNotes | null = null;
+  #notes: TreeTimestampsByDigest | null = null;
   #sending = 0;
   #process: { trees: MachineTrees; registry: Registry; stop: AbortController } | null = null;
 
@@ -194,7 +199,7 @@ export class TreeMachine {
     };
   }
 
-  async *#send(to: string, digest: Digest, selection: Selection, signal: AbortSignal) {
+  async *#send(to: string, digest: Digest, selection: FileSelection, signal: AbortSignal) {
     if (this.manner === 'dead') throw new StoreUnavailableError('connection refused');
     if (this.manner === 'busy' || this.#sending >= 4) {
       throw Object.assign(new Error('it sends four streams'), { code: 'busy' });

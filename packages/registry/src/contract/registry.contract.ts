@@ -1,6 +1,6 @@
 import { recordVersion, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
 import type { Leadership } from '@muster/core';
-import { MemoryKnownStore, MemoryLeaseStore } from '../fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import {
   facts,
@@ -290,7 +290,7 @@ export function describeRegistryContract(name: string, make: () => Promise<Store
 
     test('a wiped store is not trusted: nothing is read from it or written to it', async () => {
       const log = recordingLog();
-      const knownStore = new MemoryKnownStore();
+      const knownStore = new MemoryIdentityStore();
       const c = fixture.open('c', { knownStore, log });
       await c.presence.register(facts('c'), { ttlSeconds: 3, leaseStore: new MemoryLeaseStore() });
       const unitRevision = await created('one.service');
@@ -327,7 +327,7 @@ export function describeRegistryContract(name: string, make: () => Promise<Store
     }, 40_000);
 
     test('a store whose revision went back is not trusted', async () => {
-      const knownStore = new MemoryKnownStore();
+      const knownStore = new MemoryIdentityStore();
       const first = fixture.open('c', { knownStore });
       await first.units.units([]);
       await first.close();
@@ -378,7 +378,7 @@ export function describeRegistryContract(name: string, make: () => Promise<Store
     });
 
     test('the newest revision is saved when the registry is closed', async () => {
-      const knownStore = new MemoryKnownStore();
+      const knownStore = new MemoryIdentityStore();
       const c = fixture.open('c', { knownStore });
       const revision = await created('one.service');
       await (await c.units.cluster()).atLeast(revision, 5000);

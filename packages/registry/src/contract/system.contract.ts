@@ -1,10 +1,10 @@
-import type { MachineSystem } from '@muster/core';
+import type { MachineOsStatus } from '@muster/core';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, placing, until } from '../testing/fixture.ts';
 import type { StoreFixture } from '../testing/fixture.ts';
 
-const system: MachineSystem = {
+const system: MachineOsStatus = {
   version: '1',
   rebootNeed: 'yes',
   source: 'a test',
@@ -32,7 +32,7 @@ export function describeSystemContract(name: string, make: () => Promise<StoreFi
 
     const register = (registry: Registry): Promise<void> =>
       registry.presence.register(facts('a'), { ttlSeconds: 4, leaseStore: new MemoryLeaseStore() });
-    const stored = async (): Promise<MachineSystem | undefined> =>
+    const stored = async (): Promise<MachineOsStatus | undefined> =>
       (await fixture.open('b').units.cluster()).snapshot().machines.get('a')?.system;
 
     beforeEach(async () => {

@@ -1,11 +1,11 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
 import type { Machine, Revision, Unsubscribe } from '@muster/core';
 import type {
-  CopyRegistry,
+  TreeCopyRegistry,
   Digest,
   TreeRecords,
-  TreeSource,
-  TreeStanding,
+  TreeSourceMachine,
+  TreeReplicationStatus,
 } from '@muster/core/files';
 import type { Presence } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
@@ -30,7 +30,7 @@ const machinesPerStep = 32;
 const recheckMs = 5 * 60_000;
 
 /** Records in etcd which trees this machine has, and finds other machines that have a tree. */
-export class StoreCopyRegistry implements CopyRegistry {
+export class StoreCopyRegistry implements TreeCopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
   /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
@@ -60,17 +60,17 @@ export class StoreCopyRegistry implements CopyRegistry {
     return this.#options.presence.session() !== null;
   }
 
-  async keepers(digest: Digest): Promise<readonly TreeSource[]> {
+  async keepers(digest: Digest): Promise<readonly TreeSourceMachine[]> {
     // This reads etcd directly, as the watch may not be running when the first unit needs files.
     const [stored] = await this.#read([this.#options.keys.keepers]);
     return this.#sources(recordOrNull(stored && parseKeepers(stored))?.machines ?? [], digest);
   }
 
-  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSource[]> {
+  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSourceMachine[]> {
     const { keys } = this.#options;
     const [all, middle] = [keys.range('machine'), keys.machine(from)];
     const machines: string[] = [];
-    const take = async (): Promise<TreeSource[]> => {
+    const take = async (): Promise<TreeSourceMachine[]> => {
       const sources = await this.#sources(machines.splice(0, machinesPerStep), digest);
       return sources.filter(({ hasCopy }) => hasCopy);
     };
@@ -124,7 +124,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     this.#announced = { lease, digests: joined, until };
   }
 
-  async standing(digest: Digest): Promise<TreeStanding> {
+  async standing(digest: Digest): Promise<TreeReplicationStatus> {
     const { keys } = this.#options;
     const [record, stored] = await this.#read([keys.tree(digest), keys.keepers]);
     const parsed = stored === undefined ? null : parseKeepers(stored);
@@ -142,7 +142,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     };
   }
 
-  async withdraw(digest: Digest, standing: TreeStanding): Promise<boolean> {
+  async withdraw(digest: Digest, standing: TreeReplicationStatus): Promise<boolean> {
     const { store, identity, keys, machineId, presence } = this.#options;
     const same = (key: string, equals: Revision): Compare => ({ target: 'mod', key, equals });
     await identity.ensure();
@@ -167,7 +167,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     return [identity.fence(), { target: 'lease', key: keys.machine(machineId), equals: lease }];
   }
 
-  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSource[]> {
+  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSourceMachine[]> {
     const others = machines.filter((machine) => machine !== this.#options.machineId);
     return (await this.#copies(others, digest)).flatMap(({ machine, presence, copy }) => {
       const apiUrl = presence?.apiUrl ?? null;

@@ -3,7 +3,7 @@ import type { Log } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
 import { connect } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
-import { hostOf, MemberProbe } from './member-probe.ts';
+import { hostOfEndpoint, MemberProbe } from './member-probe.ts';
 import { MemberStore } from './member-store.ts';
 import { FailoverStore } from '../store/failover-store.ts';
 import type { MemberConnections } from '../store/member-choice.ts';
@@ -117,5 +117,5 @@ function membersOf({
   const all = [...endpoints.slice(first), ...endpoints.slice(0, first)].map(
     (endpoint) => new MemberStore({ endpoint, tls, title }),
   );
-  return { all, own: all.find(({ endpoint }) => hostOf(endpoint) === ownAddress) };
+  return { all, own: all.find(({ endpoint }) => hostOfEndpoint(endpoint) === ownAddress) };
 }

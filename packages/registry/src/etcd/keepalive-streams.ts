@@ -1,7 +1,7 @@
 import type { Etcd3, ILeaseKeepAliveResponse } from 'etcd3';
 import { revisionFromInt64 } from './etcd-messages.ts';
 import { rejectAfter, removeEtcd3ErrorListener } from './connect.ts';
-import type { Renewal } from '../store/store.ts';
+import type { LeaseRenewal } from '../store/store.ts';
 
 type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
 
@@ -19,7 +19,7 @@ export class KeepaliveStreams {
     this.#client = client;
   }
 
-  async renew(lease: string, limitMs: number): Promise<Renewal> {
+  async renew(lease: string, limitMs: number): Promise<LeaseRenewal> {
     const stream =
       this.#takeIdle() ?? new KeepaliveStream(await this.#client.leaseClient.leaseKeepAlive());
     try {

@@ -1,5 +1,5 @@
 // needs: etcd
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { openRegistryOn } from '../registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { get, oneKey } from '../store/store.ts';
@@ -39,7 +39,7 @@ test.each(['is killed', 'hangs'])(
       machineTtlMs: 8_000,
       clock: realClock(),
       log: silentLog(),
-      knownStore: new MemoryKnownStore(),
+      knownStore: new MemoryIdentityStore(),
     });
     const presence = async (): Promise<unknown> => {
       const { gets } = await store.txn({ success: [get(oneKey('/muster/machine/a'))] });

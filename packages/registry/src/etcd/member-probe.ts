@@ -34,7 +34,7 @@ export class MemberProbe implements StoreMembers {
   }
 
   hostInUse(): string {
-    return hostOf(this.#options.inUse());
+    return hostOfEndpoint(this.#options.inUse());
   }
 
   async locate(): Promise<readonly MemberLocation[]> {
@@ -138,14 +138,14 @@ async function whoAnswers(client: Etcd3, key: string): Promise<string> {
  */
 export function memberHosts(peerUrls: readonly string[], endpoints: readonly string[]): string[] {
   const remote = peerUrls.filter(isRemoteUrl);
-  return [...new Set((remote.length > 0 ? remote : endpoints).map(hostOf))];
+  return [...new Set((remote.length > 0 ? remote : endpoints).map(hostOfEndpoint))];
 }
 
 export function isRemoteUrl(url: string): boolean {
-  return !/^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/.test(hostOf(url));
+  return !/^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?)$/.test(hostOfEndpoint(url));
 }
 
-export function hostOf(url: string): string {
+export function hostOfEndpoint(url: string): string {
   const [, bracketed, plain] = /^https?:\/\/(?:\[(.+)\]|([^:/]+))/.exec(url) ?? [];
   return bracketed ?? plain ?? 'localhost';
 }

@@ -8,13 +8,13 @@ import { EtcdWatch } from './etcd-watch.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { readLogPosition } from './log-position.ts';
 import { sendTxn } from './raw-calls.ts';
-import type { Member } from '../store/member-choice.ts';
+import type { MemberConnection } from '../store/member-choice.ts';
 import { CompactedError, NoAnswerError } from '../store/store.ts';
 import type {
-  Grant,
+  LeaseGrant,
   LeaseLeft,
   LogPosition,
-  Renewal,
+  LeaseRenewal,
   Txn,
   TxnResult,
   Watch,
@@ -49,7 +49,7 @@ const watchOpenMs = 5000;
 const maxSilenceMs = 5000;
 
 /** Talks to one member of a real etcd. It connects with the first call, and never retries. */
-export class MemberStore implements Member {
+export class MemberStore implements MemberConnection {
   readonly endpoint: string;
   readonly #options: MemberStoreOptions;
   #connection: Connection | null = null;
@@ -70,15 +70,15 @@ export class MemberStore implements Member {
     return this.request('answer a transaction', (client) => sendTxn(client, txn));
   }
 
-  async grantLease(ttlSeconds: number): Promise<Grant> {
+  async grantLease(ttlSeconds: number): Promise<LeaseGrant> {
     const { ID, TTL, header } = await this.request('grant a lease', (client) =>
       client.leaseClient.leaseGrant({ TTL: Math.max(1, Math.ceil(ttlSeconds)) }),
     );
     return { lease: ID, ttlSeconds: Number(TTL), raftTerm: Number(header.raft_term) };
   }
 
-  renewLease(lease: string, deadlineMs: number): Promise<Renewal> {
-    const renew = ({ keepalives }: Connection): Promise<Renewal> =>
+  renewLease(lease: string, deadlineMs: number): Promise<LeaseRenewal> {
+    const renew = ({ keepalives }: Connection): Promise<LeaseRenewal> =>
       keepalives.renew(lease, Math.max(1, Math.ceil(deadlineMs)));
     return this.#call('renew a lease', renew, deadlineMs);
   }

@@ -1,7 +1,7 @@
 import { StoreUntrustedError } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { encodeCluster } from '../records/codec.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from '../view/store-identity.ts';
 import { keysOf } from '../records/keys.ts';
@@ -30,7 +30,7 @@ async function readingOf(memory: MemoryStore): Promise<{
   readonly stopping: AbortController;
 }> {
   const store = lagging(memory.connect('test'), 1);
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,
@@ -72,7 +72,7 @@ async function following(): Promise<{
 }> {
   const memory = new MemoryStore();
   const store = memory.connect('test');
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,

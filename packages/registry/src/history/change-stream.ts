@@ -2,7 +2,7 @@ import { backoffMs, StoreUnavailableError } from '@muster/core';
 import type { ChangeBatch, Revision } from '@muster/core';
 import { decodeTransaction, splitTransactions } from './decode-changes.ts';
 import type { HistoryEnd } from './history-end.ts';
-import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
+import { CompactedError, eventRevision, eventKey } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 import { WatchReader } from './watch-reader.ts';
 import type { StoreContext } from '../view/store-context.ts';
@@ -99,7 +99,7 @@ export class ChangeStream {
     const revision = first === undefined ? this.#next : eventRevision(first);
     // A change of the `cluster` record may be a wipe of the store. An operator may have accepted
     // the store since that event, so the current record is checked.
-    const isOfCluster = events.some((event) => keyOf(event) === keys.cluster);
+    const isOfCluster = events.some((event) => eventKey(event) === keys.cluster);
     if (isOfCluster) await identity.verify();
     const batch = decodeTransaction(keys, revision, events);
     if (this.#end?.take(revision, events) === false) return null;

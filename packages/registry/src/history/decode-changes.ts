@@ -3,7 +3,7 @@ import type { KeyPathOf, Keys } from '../records/keys.ts';
 import type { RecordKind, RecordOf } from '../records/kind.ts';
 import { kinds } from '../records/kinds.ts';
 import type { KindName, Kinds } from '../records/kinds.ts';
-import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
+import { CompactedError, eventRevision, eventKey } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 
 /** The type of a record's change, derived from the table in kinds.ts. */
@@ -45,7 +45,7 @@ export function decodeTransaction(
 function decode(keys: Keys, event: KeyEvent, index: number): RecordChange | null {
   if (event.before === undefined)
     throw new CompactedError('etcd has compacted the previous values');
-  const key = keyOf(event);
+  const key = eventKey(event);
   const path = keys.path(key);
   const kind: RecordKind | null = path.type === 'unknown' ? null : kinds[path.type];
   if (kind?.hasEvents !== true) return null;

@@ -2,7 +2,7 @@
 import type { ChangeBatch, Revision } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeUnit } from '../records/codec.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { keysOf } from '../records/keys.ts';
 import { openRegistry } from '../registry.ts';
@@ -35,7 +35,7 @@ beforeEach(async () => {
     machineId: 'm1',
     clock: realClock(),
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   await registry.units.units([]);
 }, 30_000);

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import { keysUnder } from '../store/store.ts';
@@ -63,7 +63,7 @@ test('a history reader continues where it was after its watch was closed', async
   const clock = new VirtualClock();
   const memory = new MemoryStore();
   const { store, notes } = noting(memory.connect('a'));
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn(store, options);
   const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import { NoAnswerError } from '../store/store.ts';
@@ -12,7 +12,7 @@ test('a leader that has given up does not wait for the end of its own lease', as
   let isElecting = true;
   const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
     isElecting ? Promise.reject(new NoAnswerError('no')) : direct.renewLease(lease, deadlineMs);
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn({ ...direct, renewLease }, options);
   const campaign = registry.campaign({ machine: 'a', apiUrl: null });
@@ -34,7 +34,7 @@ test('a leader stays if each renewal is answered only just before its deadline',
   const { signal } = new AbortController();
   const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
     clock.sleep(900, signal).then(() => direct.renewLease(lease, deadlineMs));
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn({ ...direct, renewLease }, options);
   const leadership = await registry.campaign({ machine: 'a', apiUrl: null }).lead(signal);

@@ -1,5 +1,5 @@
 import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
-import type { Campaign, Leader, Leadership } from '@muster/core';
+import type { LeaderCampaign, Leader, Leadership } from '@muster/core';
 import type { Keys } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
 import { StoreLeadership } from './leadership.ts';
@@ -10,7 +10,7 @@ import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 
-export interface Candidate {
+export interface LeaderCandidate {
   readonly machine: string;
   readonly apiUrl: string | null;
   /** The TTL of the leader's lease. The default is 3, and etcd's minimum is about 2. */
@@ -18,7 +18,7 @@ export interface Candidate {
 }
 
 interface CampaignOptions extends StoreContext {
-  readonly candidate: Candidate;
+  readonly candidate: LeaderCandidate;
   /** Aborts when the registry is closed. This ends campaigns and leadership. */
   readonly closing: AbortSignal;
 }
@@ -33,7 +33,7 @@ const untrustedRetryMs = 5000;
  * Elects the leader: the candidate that creates the `leader` key wins. Waiting candidates write
  * nothing.
  */
-export class StoreCampaign implements Campaign {
+export class StoreCampaign implements LeaderCampaign {
   readonly #options: CampaignOptions;
   /** The lease of this candidate's previous attempt or leadership, which has ended. */
   #formerLease: string | null = null;

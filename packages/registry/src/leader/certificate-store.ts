@@ -1,6 +1,6 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { CommitResult } from '@muster/core';
-import { proxyCredentials } from '@muster/core/routes';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { CertificateStore } from '@muster/core/routes';
 import { recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
@@ -43,7 +43,7 @@ export function certificateStore(
       await write({ expect: new Map(), ops, nonce: null });
     },
     writeCertificate: async (route, content) => {
-      const name = proxyCredentials.issued + route.host;
+      const name = proxyCredentialPrefixes.issued + route.host;
       const key = keys.route(route.host);
       const nonce = newNonce();
       const record = encodeCredential({ ...content, name, restartsUnits: false }, nonce);

@@ -1,7 +1,7 @@
 // needs: etcd
 import type { Clock } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { oneKey } from '../store/store.ts';
 import { openRegistry } from '../registry.ts';
@@ -37,7 +37,7 @@ function registry(machineId: string, endpoint: string, clock: Clock = realClock(
     machineId,
     clock,
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   open.push(opened);
   return opened;

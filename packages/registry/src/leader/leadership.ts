@@ -7,21 +7,21 @@ import type {
   Leader,
   Leadership,
   Log,
-  Loss,
+  MachineLoss,
   Maintenance,
-  Notified,
+  AlertState,
   PlacementChange,
   Rebalance,
   RequestedMove,
   Revision,
   RolloutStep,
-  TaskChange,
+  RebootTaskChange,
   TimerWrite,
 } from '@muster/core';
 import { Mutex } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
-import { proxyCredentials } from '@muster/core/routes';
+import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { leaderCredentials } from '../discovery/credential-registry.ts';
 import {
@@ -141,7 +141,7 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(this.#options.keys.keepers, expect, { machines }, encodeKeepers));
   }
 
-  async writeNotified(record: Notified, settings: Revision): Promise<Revision | null> {
+  async writeNotified(record: AlertState, settings: Revision): Promise<Revision | null> {
     const { keys } = this.#options;
     const write = recordWrite(keys.notified, record.modRevision, record, encodeNotified);
     const expect = new Map(write.expect).set(keys.notify, settings);
@@ -157,7 +157,7 @@ export class StoreLeadership implements Leadership {
     const { keys } = this.#options;
     const write = recordWrite(keys.route(host), expect, record, encodeRouteHost);
     if (record !== null) return this.#one(write);
-    const name = proxyCredentials.issued + host;
+    const name = proxyCredentialPrefixes.issued + host;
     const ops = [...write.ops, remove(keys.credential(name)), remove(keys.credentialValue(name))];
     return this.#one({ ...write, ops });
   }
@@ -167,7 +167,7 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(key, maintenance.modRevision, maintenance, encodeMaintenance));
   }
 
-  async writeTask(change: TaskChange): Promise<CommitResult> {
+  async writeTask(change: RebootTaskChange): Promise<CommitResult> {
     return this.#one(machineTaskWrite(this.#options.keys, change));
   }
 
@@ -202,13 +202,13 @@ export class StoreLeadership implements Leadership {
     return this.#all([change]);
   }
 
-  async endLosses(losses: readonly Loss[]): Promise<void> {
+  async endLosses(losses: readonly MachineLoss[]): Promise<void> {
     await this.#enqueueWrites(losses.flatMap((loss) => endLossWrites(this.#options.keys, loss)));
   }
 
   async endHold(
     restore: Restore,
-    losses: readonly Omit<Loss, 'modRevision'>[],
+    losses: readonly Omit<MachineLoss, 'modRevision'>[],
   ): Promise<CommitResult> {
     const { keys } = this.#options;
     const result = await this.#all(
@@ -220,8 +220,8 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeReleases(
-    add: readonly ReleaseWrite[],
-    ended: readonly Release[],
+    add: readonly KeptReleaseWrite[],
+    ended: readonly KeptCopyRelease[],
   ): Promise<Revision | null> {
     const { keys } = this.#options;
     const outcomes = await this.#enqueueWrites([

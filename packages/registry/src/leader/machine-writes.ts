@@ -1,4 +1,4 @@
-import type { Loss, TaskChange } from '@muster/core';
+import type { MachineLoss, RebootTaskChange } from '@muster/core';
 import { removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { Keys } from '../records/keys.ts';
@@ -8,7 +8,7 @@ import { put, remove } from '../store/store.ts';
 
 export function machineTaskWrite(
   keys: Keys,
-  { record, machineRevision, group, lastCordon }: TaskChange,
+  { record, machineRevision, group, lastCordon }: RebootTaskChange,
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
   const nonce = newNonce();
@@ -29,12 +29,12 @@ export function machineTaskWrite(
 }
 
 /**
- * Returns the writes that remove a machine's `Loss` record. The settings of a forgotten machine are
+ * Returns the writes that remove a machine's `MachineLoss` record. The settings of a forgotten machine are
  * removed with it, but only if the machine is still absent.
  */
 export function endLossWrites(
   keys: Keys,
-  { machine, isForgotten, modRevision }: Loss,
+  { machine, isForgotten, modRevision }: MachineLoss,
 ): ConditionalWrite[] {
   const end = removalWrite(keys.loss(machine), modRevision);
   if (!isForgotten) return [end];

@@ -4,7 +4,7 @@ import { EtcdMaintenance } from './etcd-maintenance.ts';
 import { EtcdUsers } from './etcd-users.ts';
 import { MemberSurvey } from './member-survey.ts';
 import { NoticeRecords } from './notice-records.ts';
-import { MemberData } from './member-data.ts';
+import { MemberDataReader } from './member-data.ts';
 import { RaftMembers } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
 import { ServerTurnStore } from './turn-store.ts';
@@ -20,7 +20,7 @@ export interface EtcdAdmin {
   readonly turns: ServerTurnStore;
   readonly users: EtcdUsers;
   /** Opens a reader for the data of the member with this client URL. */
-  readonly dataAt: (endpoint: string) => MemberData;
+  readonly dataAt: (endpoint: string) => MemberDataReader;
 }
 
 /** Creates the clients without connecting yet. The caller has to close `store`. */
@@ -35,6 +35,6 @@ export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: str
     notices: new NoticeRecords(store, options.prefix),
     turns: new ServerTurnStore(store, options.prefix),
     users: new EtcdUsers(store, options.prefix),
-    dataAt: (endpoint) => new MemberData(store.connectTo(endpoint), endpoint, options.prefix),
+    dataAt: (endpoint) => new MemberDataReader(store.connectTo(endpoint), endpoint, options.prefix),
   };
 }

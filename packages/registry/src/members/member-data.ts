@@ -35,7 +35,7 @@ const pageLimits = { values: 100, keys: 2000 };
  * its own connection, so that a snapshot delays no lease renewal. It needs the role root.
  * @throws {StoreUnavailableError} from all methods
  */
-export class MemberData {
+export class MemberDataReader {
   readonly #client: Etcd3;
   readonly #endpoint: string;
   readonly #prefix: string;

@@ -1,5 +1,5 @@
 import { StoreUnavailableError } from '@muster/core';
-import type { SeenMember } from '@muster/core/recovery';
+import type { SurveyedEtcdMember } from '@muster/core/recovery';
 import type { IMember } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { requireLeader } from '../etcd/etcd-watch.ts';
@@ -7,7 +7,7 @@ import { formatMemberId, isRemoteUrl, memberHosts } from '../etcd/member-probe.t
 import { isPermissionDenied } from '../store/store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 
-export interface AskedMember extends SeenMember {
+export interface SurveyedMember extends SurveyedEtcdMember {
   readonly name: string;
   /** The host name or IP address at which the other members reach this one. */
   readonly host: string;
@@ -16,7 +16,10 @@ export interface AskedMember extends SeenMember {
   readonly hasQuotaAlarm: boolean;
 }
 
-type Answer = Pick<AskedMember, 'id' | 'hasLeader' | 'version' | 'databaseBytes' | 'hasQuotaAlarm'>;
+type Answer = Pick<
+  SurveyedMember,
+  'id' | 'hasLeader' | 'version' | 'databaseBytes' | 'hasQuotaAlarm'
+>;
 
 const noAnswer = { hasLeader: false, version: null, databaseBytes: null, hasQuotaAlarm: false };
 
@@ -36,7 +39,7 @@ export class MemberSurvey {
    * none responds, it returns the last known list, which may be empty.
    * @throws {StoreUnavailableError} if etcd refuses this machine
    */
-  async ask(): Promise<AskedMember[]> {
+  async ask(): Promise<SurveyedMember[]> {
     const { endpoints } = this.#store;
     const lists = endpoints.map((url) => this.#list(url));
     const first = Promise.any(lists).catch(() => this.#listed);

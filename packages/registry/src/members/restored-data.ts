@@ -1,5 +1,5 @@
 import { InvalidInputError } from '@muster/core';
-import type { Authorities, Holder, Machine, Parsed, Revision } from '@muster/core';
+import type { Authorities, Identity, Machine, Parsed, Revision } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
 import { AlarmAction } from 'etcd3';
@@ -16,10 +16,10 @@ import type { KeyRange, StoredKey } from '../store/store.ts';
 import { readAllPages } from '../view/read-pages.ts';
 
 /** What a restore has to know about the cluster in a backup. */
-export interface SavedCluster {
+export interface BackedUpCluster {
   readonly clusterId: string;
   readonly authorities: Authorities;
-  readonly holders: readonly Holder[];
+  readonly holders: readonly Identity[];
   /** The machines that were registered when the backup was made. */
   readonly machines: readonly Machine[];
   /** The previous restore, or null if there was none. */
@@ -57,7 +57,7 @@ export class RestoredData {
    * @param revision - that of the backup, because later ones lack the machines whose leases have
    *   expired. Defaults to the newest.
    */
-  async read(revision?: Revision): Promise<SavedCluster | null> {
+  async read(revision?: Revision): Promise<BackedUpCluster | null> {
     const keys = this.#keys;
     const all = (range: KeyRange): Promise<StoredKey[]> => this.#all(range, revision);
     const [cluster] = await all(oneKey(keys.cluster));
@@ -101,7 +101,7 @@ export class RestoredData {
   }
 
   /** Writes the record of the restore, and the certificate record of the restoring server. */
-  async record(restore: Omit<Restore, 'modRevision'>, server: Holder): Promise<void> {
+  async record(restore: Omit<Restore, 'modRevision'>, server: Identity): Promise<void> {
     const keys = this.#keys;
     await this.#store.txn({
       success: [

@@ -1,7 +1,7 @@
 import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
-import type { Fields, Revision } from '@muster/core';
-import type { ServerHealth, ServerTurn } from '@muster/core/recovery';
-import { strayReasons } from '@muster/core/recovery';
+import type { JsonFields, Revision } from '@muster/core';
+import type { ServerHealth, MaintenanceTurn } from '@muster/core/recovery';
+import { strayMachineReasons } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
 import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
@@ -28,18 +28,18 @@ export interface Server {
  * The steps of a machine that leaves: `drain` and `remove` ask the leader to move its units away
  * and to take it out. In between, a server writes `stop`, so that no other server leaves too.
  */
-export type Departure = 'drain' | 'stop' | 'remove';
+export type DepartureStep = 'drain' | 'stop' | 'remove';
 
 /** The servers of a cluster that `musterctl init` has made, and the machines that leave it. */
 export interface Roster {
   /** The servers, in the order in which they joined. */
   readonly servers: readonly Server[];
   /** The current step of each machine that is leaving, by machine-id. */
-  readonly departures: ReadonlyMap<string, Departure>;
+  readonly departures: ReadonlyMap<string, DepartureStep>;
   /** The servers' health reports by machine-id. An older musterd writes none. */
   readonly health: ReadonlyMap<string, ServerHealth>;
   /** Which server may restart or defragment its etcd now. Absent if none may. */
-  readonly turn?: ServerTurn | undefined;
+  readonly turn?: MaintenanceTurn | undefined;
   /** The revision at which `servers` was written, or 0 if it never was. */
   readonly modRevision: Revision;
   /** The revision at which all this was read. */
@@ -79,10 +79,10 @@ export class RosterStore {
     const keys = gets[0]?.keys ?? [];
     const stored = keys.find(({ key }) => key === this.#serversKey);
     const under = departureKey(this.#prefix, '');
-    const departures = new Map<string, Departure>();
+    const departures = new Map<string, DepartureStep>();
     for (const { key, value } of keys.filter((each) => each.key.startsWith(under))) {
       const parsed = parseRecord(value, (fields) =>
-        fields.oneOf<Departure>('step', ['drain', 'stop', 'remove']),
+        fields.oneOf<DepartureStep>('step', ['drain', 'stop', 'remove']),
       );
       // Workers write these records, so a malformed one is skipped and does not block the rest.
       if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
@@ -152,7 +152,7 @@ export class RosterStore {
     await this.#store.txn({ success: [put(key, JSON.stringify(health), lease)] });
   }
 
-  async beginDeparture(machine: string, step: Departure): Promise<void> {
+  async beginDeparture(machine: string, step: DepartureStep): Promise<void> {
     const key = departureKey(this.#prefix, machine);
     const value = JSON.stringify({ step });
     await this.#store.txn({ success: [put(key, value)] });
@@ -207,7 +207,7 @@ function parseServers({ key, value }: StoredKey): readonly Server[] {
 }
 
 /** Reads a server's health report, whose JSON is the same in etcd and in the API. */
-export const readHealth: (f: Fields) => ServerHealth = field.tableReader<ServerHealth>({
+export const readHealth: (f: JsonFields) => ServerHealth = field.tableReader<ServerHealth>({
   machine: field.text,
   hostname: field.text,
   address: field.text,
@@ -224,7 +224,9 @@ export const readHealth: (f: Fields) => ServerHealth = field.tableReader<ServerH
   freeBytes: field.nullable(field.amount),
   certificateExpiresAt: field.nullable(field.count),
   lacksAddress: field.trueOrAbsent,
-  strays: field.optional(field.objects({ reason: field.oneOf(strayReasons), address: field.text })),
+  strays: field.optional(
+    field.objects({ reason: field.oneOf(strayMachineReasons), address: field.text }),
+  ),
   backup: field.optional(
     field.object({ savedAt: field.nullable(field.amount), problem: field.optional(field.text) }),
   ),

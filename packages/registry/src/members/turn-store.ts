@@ -1,6 +1,6 @@
 import { parseRecord } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import type { ServerTurn } from '@muster/core/recovery';
+import type { MaintenanceTurn } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';
@@ -28,7 +28,7 @@ export class ServerTurnStore {
    * leaving. It changes `last-cordon`, so that a reboot step that was decided earlier fails.
    */
   async give(
-    turn: Omit<ServerTurn, 'modRevision'>,
+    turn: Omit<MaintenanceTurn, 'modRevision'>,
     snapshot: Pick<ClusterSnapshot, 'serverTurn' | 'lastCordon' | 'restore' | 'leader'>,
     roster: Pick<Roster, 'servers' | 'modRevision'>,
   ): Promise<boolean> {
@@ -51,11 +51,11 @@ export class ServerTurnStore {
   }
 
   /** Ends the turn. Like `fail`, this does nothing if the turn is already over. */
-  end(turn: ServerTurn): Promise<void> {
+  end(turn: MaintenanceTurn): Promise<void> {
     return this.#change(turn, remove(this.#keys.serverTurn));
   }
 
-  fail(turn: ServerTurn, problem: string): Promise<void> {
+  fail(turn: MaintenanceTurn, problem: string): Promise<void> {
     return this.#change(turn, put(this.#keys.serverTurn, encodeServerTurn({ ...turn, problem })));
   }
 
@@ -71,7 +71,7 @@ export class ServerTurnStore {
     await this.#store.txn({ success: [put(`${this.#prefix}/roster/disarmed`, value)] });
   }
 
-  async #change({ modRevision }: ServerTurn, op: Put | Delete): Promise<void> {
+  async #change({ modRevision }: MaintenanceTurn, op: Put | Delete): Promise<void> {
     const compare = [{ target: 'mod', key: op.key, equals: modRevision } as const];
     await this.#store.txn({ compare, success: [op] });
   }

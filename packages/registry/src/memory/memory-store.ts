@@ -2,7 +2,7 @@ import { InvalidInputError, StoreUnavailableError } from '@muster/core';
 import type { Clock, Revision } from '@muster/core';
 import { MemoryLeases } from './memory-leases.ts';
 import { MemoryMembers } from './memory-members.ts';
-import { CompactedError, isInRange, keyOf, LeaseGoneError } from '../store/store.ts';
+import { CompactedError, isInRange, eventKey, LeaseGoneError } from '../store/store.ts';
 import type {
   Compare,
   Get,
@@ -380,7 +380,7 @@ function commitsInRange({ range, from }: WatchRange, commits: readonly Commit[])
     .filter(({ revision }) => revision >= from)
     .map(({ revision, events }) => ({
       revision,
-      events: events.filter((event) => isInRange(range, keyOf(event))),
+      events: events.filter((event) => isInRange(range, eventKey(event))),
     }))
     .filter(({ events }) => events.length > 0);
 }

@@ -1,6 +1,6 @@
 import type { Clock, LeaseTerm } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import type { Registry } from '../registry.ts';
@@ -48,7 +48,7 @@ function open(time: Clock): Registry {
       return handle(txn);
     },
   };
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const common = { prefix: '/muster', machineId: 'a', log: silentLog() };
   return openRegistryOn(store, { ...common, clock: time, knownStore });
 }

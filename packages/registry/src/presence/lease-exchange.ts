@@ -3,7 +3,7 @@ import { moveStatesToLease } from './move-records.ts';
 import type { PresenceSession, RegisterOptions } from './presence-options.ts';
 import type { RegistrationContext } from './registration.ts';
 import { get, oneKey, put } from '../store/store.ts';
-import type { Renewal } from '../store/store.ts';
+import type { LeaseRenewal } from '../store/store.ts';
 
 /** Lets `LeaseExchange` read and change the session of `Presence`. */
 interface SessionAccess {
@@ -47,7 +47,7 @@ export class LeaseExchange {
   }
 
   /** Records the raft term of a renewal, and returns whether `runIfDue` has to be called. */
-  isDueAfter(session: PresenceSession, { raftTerm = 0 }: Renewal): boolean {
+  isDueAfter(session: PresenceSession, { raftTerm = 0 }: LeaseRenewal): boolean {
     this.#seenTerm = raftTerm;
     return this.#isDue(session);
   }

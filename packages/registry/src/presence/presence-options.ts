@@ -1,4 +1,4 @@
-import type { DuplicateMachineError, EtcdMembers, LeaseStore, Revision } from '@muster/core';
+import type { DuplicateMachineError, EtcdMemberProber, LeaseStore, Revision } from '@muster/core';
 import type { RegistryObserver } from '../store/observed-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
@@ -16,7 +16,7 @@ export interface RegisterOptions {
 export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
   /** Checks which members of etcd respond. Returns an empty list if the store has no members. */
-  readonly probeMembers: EtcdMembers['probe'];
+  readonly probeMembers: EtcdMemberProber['probe'];
   readonly onRenewal?: RegistryObserver['leaseRenewal'];
 }
 

@@ -1,4 +1,4 @@
-import type { Machine, MachineSystem, Revision } from '@muster/core';
+import type { Machine, MachineOsStatus, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
 import { get, oneKey, put } from '../store/store.ts';
@@ -12,7 +12,7 @@ interface OwnRecordOptions extends StoreContext {
 /** Reads and writes the presence record of this machine. */
 export class OwnPresenceRecord {
   /** The state of the operating system, which each write includes. Null if none was reported. */
-  system: MachineSystem | null = null;
+  system: MachineOsStatus | null = null;
   readonly #options: OwnRecordOptions;
   /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
@@ -74,7 +74,7 @@ export class OwnPresenceRecord {
   /** Publishes that this machine is about to reboot. See `SystemReporter.goDown`. */
   goDown(
     session: () => PresenceSession | null,
-    system: MachineSystem,
+    system: MachineOsStatus,
     permission: Revision,
   ): Promise<boolean> {
     const written = this.#writeIfPermitted(session, { ...system, goesDown: true }, permission);
@@ -84,7 +84,7 @@ export class OwnPresenceRecord {
 
   async #writeIfPermitted(
     session: () => PresenceSession | null,
-    system: MachineSystem,
+    system: MachineOsStatus,
     permission: Revision,
   ): Promise<boolean> {
     const { store, identity, keys, machineId, clock } = this.#options;
@@ -128,7 +128,7 @@ export type PresenceFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShutti
 /** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
 export interface SystemReporter {
   /** Publishes in the background, with retries. It may be called before the registration. */
-  report(system: MachineSystem): void;
+  report(system: MachineOsStatus): void;
   /**
    * Announces a reboot by publishing `system` with `goesDown`. The transaction requires that the
    * machine's maintenance record is unchanged and that the presence belongs to this process.
@@ -136,5 +136,5 @@ export interface SystemReporter {
    * @returns false if the machine must not reboot, as when a unit was assigned after the permission
    * @throws {StoreUnavailableError} The machine must not reboot then either.
    */
-  goDown(system: MachineSystem, permission: Revision): Promise<boolean>;
+  goDown(system: MachineOsStatus, permission: Revision): Promise<boolean>;
 }

@@ -1,14 +1,14 @@
 import { leaseDeadlines, StoreUnavailableError } from '@muster/core';
 import type { Clock, Machine } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { FailoverStore } from '../store/failover-store.ts';
-import type { Member } from '../store/member-choice.ts';
+import type { MemberConnection } from '../store/member-choice.ts';
 import { get, NoAnswerError, oneKey } from '../store/store.ts';
-import type { Delete, Put, Renewal, Store } from '../store/store.ts';
+import type { Delete, Put, LeaseRenewal, Store } from '../store/store.ts';
 import { facts, placing } from '../testing/fixture.ts';
 
 const ttlMs = 8_000;
@@ -40,7 +40,11 @@ function behind(clock: Clock, { answerMs, lost }: Network): { store: Store; sent
     const begins = lostYet > 0 || (attempt === 0 && clock.monotonic() > 20_000);
     return lost !== undefined && begins && (lostYet += 1) <= lost.count;
   };
-  const renewLease = async (lease: string, deadlineMs: number, attempt = 0): Promise<Renewal> => {
+  const renewLease = async (
+    lease: string,
+    deadlineMs: number,
+    attempt = 0,
+  ): Promise<LeaseRenewal> => {
     sent.push(clock.monotonic());
     const what = isLost(attempt) ? lost?.what : 'none';
     const halfMs = Math.min(answerMs / 2, deadlineMs);
@@ -82,7 +86,7 @@ function open(clock: VirtualClock, store: Store): Registry {
     machineId: 'a',
     clock,
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   const leaseStore = new MemoryLeaseStore();
   void registry.presence.register(facts('a'), { ttlSeconds: ttlMs / 1000, leaseStore });
@@ -209,7 +213,7 @@ test('members that hang delay only the first renewal', async () => {
     await clock.sleep(2_000, never);
     throw new NoAnswerError('no answer');
   };
-  const all = asked.map((_, i): Member => ({
+  const all = asked.map((_, i): MemberConnection => ({
     ...store,
     endpoint: `member ${i}`,
     txn: (txn) => (i === 2 ? store.txn(txn) : hang()),

@@ -1,5 +1,5 @@
 import { accessRoles, parseRecord } from '@muster/core';
-import type { Authorities, Authority, Holder, Parsed, Token } from '@muster/core';
+import type { Authorities, Authority, Identity, Parsed, JoinToken } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { plainCodec } from './table-codec.ts';
@@ -12,12 +12,12 @@ const readAuthorities = field.tableReader<Authorities>({
   etcd: field.object(authorityFields),
 });
 
-const roleFields: field.Table<Pick<Holder, 'role' | 'project'>> = {
+const roleFields: field.Table<Pick<Identity, 'role' | 'project'>> = {
   role: field.oneOf(accessRoles),
   project: (f, name) => (f.text('role') === 'deployer' ? f.text(name) : undefined),
 };
 
-const readToken = field.tableReader<Token>({
+const readToken = field.tableReader<JoinToken>({
   hash: field.text,
   ...roleFields,
   name: field.nullable(field.text),
@@ -29,15 +29,15 @@ export function parseAuthorities(stored: StoredKey): Parsed<Authorities> {
   return parseRecord(stored.value, readAuthorities);
 }
 
-export function parseToken(stored: StoredKey): Parsed<Token> {
+export function parseToken(stored: StoredKey): Parsed<JoinToken> {
   return parseRecord(stored.value, readToken);
 }
 
-export function encodeHolder(holder: Holder, nonce: string): string {
+export function encodeHolder(holder: Identity, nonce: string): string {
   return JSON.stringify({ ...holder, modRevision: undefined, nonce });
 }
 
-export const { parse: parseHolder } = plainCodec<Holder>({
+export const { parse: parseHolder } = plainCodec<Identity>({
   name: field.text,
   ...roleFields,
   generation: field.count,

@@ -1,9 +1,9 @@
-import { changeFailureCodes, groupBy, parseRecord, printable } from '@muster/core';
+import { changeFailureCodes, groupBy, parseRecord, escapeControls } from '@muster/core';
 import type {
-  Change,
+  RollingChange,
   ChangeContent,
   ChangeFailure,
-  Fields,
+  JsonFields,
   Parsed,
   RollingRequest,
 } from '@muster/core';
@@ -18,7 +18,7 @@ export function encodeChange(change: ChangeContent, nonce: string): string {
   return JSON.stringify({ good: files, requests, failures, trials, forgiven, nonce });
 }
 
-export function parseChange(name: string, stored: StoredKey): Parsed<Change> {
+export function parseChange(name: string, stored: StoredKey): Parsed<RollingChange> {
   return parseRecord(stored.value, (f) => ({
     name,
     good: new Map(
@@ -36,11 +36,11 @@ export function parseChange(name: string, stored: StoredKey): Parsed<Change> {
   }));
 }
 
-function readRequest(f: Fields): RollingRequest {
+function readRequest(f: JsonFields): RollingRequest {
   return { id: f.text('id'), ...f.marks('isRestart') };
 }
 
-function readFailure(f: Fields): ChangeFailure {
+function readFailure(f: JsonFields): ChangeFailure {
   const code = f.text('code');
   return {
     ...readRequest(f),
@@ -50,7 +50,7 @@ function readFailure(f: Fields): ChangeFailure {
     invocationId: f.textOrNull('invocationId'),
     // An unknown code from a later version is read as `failed`.
     code: changeFailureCodes.find((known) => known === code) ?? 'failed',
-    reason: printable(f.text('reason')),
+    reason: escapeControls(f.text('reason')),
     rolledBack: f
       .objects('rolledBack')
       .map((copy) => ({ unit: copy.text('unit'), machine: copy.text('machine') })),

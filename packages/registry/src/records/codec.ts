@@ -1,22 +1,22 @@
 import {
   desiredStates,
   factsOf,
-  packings,
+  packingStrategies,
   parseRecord,
-  rebootNeeds,
+  rebootNeedValues,
   recordVersion,
-  roles,
+  assignmentRoles,
 } from '@muster/core';
 import type {
   Assignment,
   Brake,
   Capacity,
-  Fields,
-  Loss,
+  JsonFields,
+  MachineLoss,
   Machine,
-  MachineCounts,
+  PerMachineCounters,
   MachineSettings,
-  MachineSystem,
+  MachineOsStatus,
   Parsed,
   Placement,
   Policy,
@@ -116,7 +116,7 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
   }));
 }
 
-function readMachineCounts(f: Fields): MachineCounts {
+function readMachineCounts(f: JsonFields): PerMachineCounters {
   return { restarts: f.count('restarts'), starts: f.count('starts') };
 }
 
@@ -160,7 +160,7 @@ export function parseAssignment(
       desiredState: readDesiredState(f, assignedStates),
       restarts: f.count('restarts'),
       incarnation: f.count('incarnation'),
-      role: f.oneOf('role', roles),
+      role: f.oneOf('role', assignmentRoles),
       reason: f.text('reason'),
       createRevision: stored.createRevision,
       modRevision: stored.modRevision,
@@ -182,7 +182,7 @@ export function parseAssignment(
 export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Placement, 'unit'>(
   'unit',
   {
-    machines: field.objects({ machine: field.text, role: field.oneOf(roles) }),
+    machines: field.objects({ machine: field.text, role: field.oneOf(assignmentRoles) }),
     failures: field.optional(
       field.object({ attempts: field.count, machines: field.texts, unitRevision: field.count }),
     ),
@@ -202,9 +202,9 @@ const capacityFields: field.Table<Capacity> = {
   ),
 };
 
-const systemFields: field.Table<MachineSystem> = {
+const systemFields: field.Table<MachineOsStatus> = {
   // An unknown value from a later version is read as `unknown`.
-  rebootNeed: (f, name) => rebootNeeds.find((word) => word === f.text(name)) ?? 'unknown',
+  rebootNeed: (f, name) => rebootNeedValues.find((word) => word === f.text(name)) ?? 'unknown',
   since: field.optional(field.count),
   version: field.optional(field.text),
   kernel: field.optional(field.text),
@@ -281,14 +281,17 @@ export const { encode: encodeBrake, parse: parseBrake } = plainCodec<Brake>({
 });
 
 export const { encode: encodePolicy, parse: parsePolicy } = plainCodec<Policy>({
-  placement: field.oneOf(packings),
+  placement: field.oneOf(packingStrategies),
   // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
   origin: field.origin,
 });
 
-export const { encode: encodeLoss, parse: parseLoss } = namedCodec<Loss, 'machine'>('machine', {
-  isForgotten: field.flag,
-  hasShutDown: field.trueOrAbsent,
-  origin: field.origin,
-});
+export const { encode: encodeLoss, parse: parseLoss } = namedCodec<MachineLoss, 'machine'>(
+  'machine',
+  {
+    isForgotten: field.flag,
+    hasShutDown: field.trueOrAbsent,
+    origin: field.origin,
+  },
+);

@@ -1,5 +1,12 @@
 import { parseRecord } from '@muster/core';
-import type { Address, Credential, CredentialWrite, Home, HomeContent, Parsed } from '@muster/core';
+import type {
+  Address,
+  Credential,
+  CredentialWrite,
+  StickyHome,
+  StickyHomeContent,
+  Parsed,
+} from '@muster/core';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import { routePathFields } from './route-codec.ts';
@@ -18,7 +25,7 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
     isFailing: field.trueOrAbsent,
   });
 
-const homeCodec = namedCodec<Home, 'unit'>('unit', {
+const homeCodec = namedCodec<StickyHome, 'unit'>('unit', {
   machine: (f, name) => f.matching(name, /./, 'an id'),
   hostname: field.optional(field.text),
   origin: field.optional(field.origin),
@@ -30,7 +37,7 @@ export const parseHome = homeCodec.parse;
 /** Returns the operation that stores a home, or removes the record if `home` is null. */
 export function putOrRemoveHome(
   key: string,
-  home: HomeContent | null,
+  home: StickyHomeContent | null,
   nonce: string,
 ): Put | Delete {
   return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));

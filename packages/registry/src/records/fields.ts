@@ -1,7 +1,7 @@
-import type { Fields, Origin } from '@muster/core';
+import type { JsonFields, Origin } from '@muster/core';
 
 /** Reads one field of a JSON object. Returns undefined if it is absent, and throws if damaged. */
-type Reader<T> = (f: Fields, name: string) => T;
+type Reader<T> = (f: JsonFields, name: string) => T;
 
 /** Has a reader for each field of `T`. The compiler also requires one for each optional field. */
 export type Table<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };
@@ -30,7 +30,7 @@ export function object<T>(table: NoInfer<Table<T>>): Reader<T> {
   return objectWith(tableReader(table));
 }
 
-export function objectWith<T>(read: (f: Fields) => T): Reader<T> {
+export function objectWith<T>(read: (f: JsonFields) => T): Reader<T> {
   return (f, name) => read(f.object(name));
 }
 
@@ -40,7 +40,7 @@ export function objects<T>(table: NoInfer<Table<T>>): Reader<readonly T[]> {
 }
 
 /** Returns a function that reads the fields of a table, in its order, and adds them to `record`. */
-export function tableReader<T>(table: Table<T>): (f: Fields, record?: object) => T {
+export function tableReader<T>(table: Table<T>): (f: JsonFields, record?: object) => T {
   const entries = Object.entries<Reader<unknown>>(table).map(([name, read]) => ({ name, read }));
   return (f, record = {}) => {
     for (const { name, read } of entries) {
@@ -51,13 +51,13 @@ export function tableReader<T>(table: Table<T>): (f: Fields, record?: object) =>
   };
 }
 
-export function readOrigin(f: Fields): Origin {
+export function readOrigin(f: JsonFields): Origin {
   const commit = f.optionalText('commit');
   return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...readTime(f) };
 }
 
 /** Reads the optional `at`. This runs for most records, and is faster than `optionalCounts`. */
-export function readTime(f: Fields): { at?: number } {
+export function readTime(f: JsonFields): { at?: number } {
   const at = f.optionalCount('at');
   return at === undefined ? {} : { at };
 }

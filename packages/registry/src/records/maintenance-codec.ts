@@ -1,6 +1,6 @@
 import { drainStates, rebootStates } from '@muster/core';
-import type { DrainTask, Fields, MachineTask, Maintenance, RebootTask } from '@muster/core';
-import type { ServerTurn } from '@muster/core/recovery';
+import type { DrainTask, JsonFields, MaintenanceTask, Maintenance, RebootTask } from '@muster/core';
+import type { MaintenanceTurn } from '@muster/core/recovery';
 import * as field from './fields.ts';
 import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
 
@@ -41,7 +41,7 @@ const readReboot = field.tableReader<RebootTask>({
   window: field.optional(field.object({ start: field.count, end: field.count })),
 });
 
-function readTask(f: Fields): MachineTask {
+function readTask(f: JsonFields): MaintenanceTask {
   return f.oneOf('type', ['drain', 'reboot']) === 'drain' ? readDrain(f) : readReboot(f);
 }
 
@@ -70,7 +70,7 @@ export function encodeMaintenance(
 }
 
 export const { encodeWithoutNonce: encodeServerTurn, parse: parseServerTurn } =
-  plainCodec<ServerTurn>({
+  plainCodec<MaintenanceTurn>({
     machine: field.text,
     work: field.oneOf(['restart', 'defragment']),
     isConfirmed: field.flag,

@@ -1,7 +1,7 @@
-import { moveOrders, parseRecord, rebalanceEnds } from '@muster/core';
+import { moveOrders, parseRecord, rebalanceEndReasons } from '@muster/core';
 import type {
-  Fields,
-  MoveAsker,
+  JsonFields,
+  MoveRequester,
   Parsed,
   Rebalance,
   RequestedMove,
@@ -37,7 +37,7 @@ export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
       moves: f.objects('moves').map(readMove),
       ...(end === undefined
         ? {}
-        : { end: { type: end.oneOf('type', rebalanceEnds), reason: end.text('reason') } }),
+        : { end: { type: end.oneOf('type', rebalanceEndReasons), reason: end.text('reason') } }),
       modRevision: stored.modRevision,
     };
   });
@@ -54,7 +54,7 @@ export function parseMoves(stored: StoredKey): Parsed<RequestedMoves> {
   }));
 }
 
-function readRequestedMove(f: Fields): RequestedMove {
+function readRequestedMove(f: JsonFields): RequestedMove {
   const failure = f.optionalText('failure');
   return {
     ...readMove(f),
@@ -67,7 +67,7 @@ function readRequestedMove(f: Fields): RequestedMove {
   };
 }
 
-function readAsker(f: Fields): MoveAsker {
+function readAsker(f: JsonFields): MoveRequester {
   const type = f.oneOf('type', ['drain', 'user', 'rolling']);
   switch (type) {
     case 'drain':
@@ -84,7 +84,7 @@ function writeMove({ units, revisions, ...move }: StartedMove): object {
   return { ...move, units: units.map((unit, i) => ({ unit, revision: revisions[i] })) };
 }
 
-function readMove(f: Fields): StartedMove {
+function readMove(f: JsonFields): StartedMove {
   const units = f.objects('units');
   return {
     units: units.map((unit) => unit.text('unit')),

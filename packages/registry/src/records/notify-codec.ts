@@ -1,5 +1,5 @@
 import { notifyFormats } from '@muster/core';
-import type { Notified, NotifySettings } from '@muster/core';
+import type { AlertState, NotifySettings } from '@muster/core';
 import * as field from './fields.ts';
 import { plainCodec } from './table-codec.ts';
 
@@ -14,7 +14,7 @@ export const { encode: encodeNotify, parse: parseNotify } = plainCodec<NotifySet
 
 const causeFields = { key: field.text, code: field.text, title: field.text };
 
-export const { encode: encodeNotified, parse: parseNotified } = plainCodec<Notified>({
+export const { encode: encodeNotified, parse: parseNotified } = plainCodec<AlertState>({
   open: field.objects(causeFields),
   unsent: field.objects({
     id: field.text,

@@ -1,5 +1,12 @@
-import { desiredStates, parseRecord, removals } from '@muster/core';
-import type { Fields, Handover, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import { desiredStates, parseRecord, removalPolicies } from '@muster/core';
+import type {
+  JsonFields,
+  Handover,
+  Parsed,
+  Project,
+  ProjectRevision,
+  ProjectUnit,
+} from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
@@ -51,7 +58,7 @@ export function parseRevision(
     ...f.optionalTexts('subject'),
     ...f.optionalCounts('restores'),
     units: f.map('units', readUnit),
-    dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
+    dropped: f.map('dropped', (each) => each.oneOf('removal', removalPolicies)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),
     needRoom: f.listOfTexts('needRoom'),
     ...f.optionalPart('handovers', (each) => each.objects('all').map(readHandover)),
@@ -71,12 +78,12 @@ function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
   return machines.size === 0 ? undefined : objectOf(machines, (units) => ({ units }));
 }
 
-function readPlanned(f: Fields): ReadonlyMap<string, string> {
+function readPlanned(f: JsonFields): ReadonlyMap<string, string> {
   const machines = f.each((each) => each.listOfTexts('units'));
   return new Map(machines.flatMap(([machine, units]) => units.map((unit) => [unit, machine])));
 }
 
-function readHandover(f: Fields): Handover {
+function readHandover(f: JsonFields): Handover {
   const steps = f.objects('steps').map((step) => ({
     ends: step.listOfTexts('ends'),
     starts: step.listOfTexts('starts'),
@@ -85,7 +92,7 @@ function readHandover(f: Fields): Handover {
   return { steps };
 }
 
-function readUnit(f: Fields): ProjectUnit {
+function readUnit(f: JsonFields): ProjectUnit {
   const isLaunched = f.optionalText('desiredState') === undefined;
   return {
     hash: f.text('hash'),

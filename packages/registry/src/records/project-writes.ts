@@ -1,5 +1,5 @@
 import { InvalidInputError } from '@muster/core';
-import type { Project, RevisionSwitch, RolloutStep } from '@muster/core';
+import type { Project, ProjectRevisionSwitch, RolloutStep } from '@muster/core';
 import type { LimitsWrite } from '@muster/core/confinement';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
@@ -19,7 +19,7 @@ export function unitFileWrites(keys: Keys, files: ReadonlyMap<string, string>): 
 
 export function revisionSwitchWrite(
   keys: Keys,
-  { project, revision, expired, limitsRevision = 0 }: RevisionSwitch,
+  { project, revision, expired, limitsRevision = 0 }: ProjectRevisionSwitch,
 ): ConditionalWrite {
   if (revision === null) return projectChange(keys, project);
   const nonce = newNonce();

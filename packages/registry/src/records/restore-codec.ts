@@ -1,5 +1,5 @@
-import { holdStates } from '@muster/core/recovery';
-import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
+import { restoreHoldStates } from '@muster/core/recovery';
+import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { put } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
@@ -20,19 +20,19 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainC
     address: field.nullable(field.text),
   }),
   isForced: field.flag,
-  hold: field.oneOf(holdStates),
+  hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),
 });
 
-const releaseCodec = unitOnMachineCodec<Release>({ origin: field.origin });
+const releaseCodec = unitOnMachineCodec<KeptCopyRelease>({ origin: field.origin });
 
 export const parseRelease = releaseCodec.parse;
 
 /** Releases a unit that was kept after a restore. The write is idempotent, so it has no compare. */
 export function releaseWrite(
   keys: { release(machine: string, unit: string): string },
-  release: ReleaseWrite,
+  release: KeptReleaseWrite,
 ): ConditionalWrite {
   const nonce = newNonce();
   const key = keys.release(release.machine, release.unit);

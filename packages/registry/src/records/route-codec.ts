@@ -1,5 +1,5 @@
 import { ConflictError, parseRecord } from '@muster/core';
-import type { Authority, Fields, Parsed } from '@muster/core';
+import type { Authority, JsonFields, Parsed } from '@muster/core';
 import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
@@ -61,7 +61,7 @@ export function readAccountKey(stored: StoredKey): { readonly key: string } {
 }
 
 /** The error omits the parser's message, which could quote a part of a private key. */
-function readSecret<T>({ key, value }: StoredKey, read: (f: Fields) => T): T {
+function readSecret<T>({ key, value }: StoredKey, read: (f: JsonFields) => T): T {
   const parsed = parseRecord(value, read);
   if (parsed.type === 'parsed') return parsed.record;
   throw new ConflictError(`${key} is damaged in etcd: delete it there to have a new one made`);

@@ -1,21 +1,21 @@
-import { runOutcomes } from '@muster/core';
-import type { Fields, Run, Runs } from '@muster/core';
+import { jobRunOutcomes } from '@muster/core';
+import type { JsonFields, JobRun, JobRuns } from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
-const runFields: field.Table<Run> = {
+const runFields: field.Table<JobRun> = {
   id: field.count,
   content: field.text,
   rerun: field.count,
   machine: field.text,
   bootId: field.text,
-  outcome: field.oneOf(runOutcomes),
+  outcome: field.oneOf(jobRunOutcomes),
   ownContent: field.optional(field.text),
 };
 
 export const readRun = field.tableReader(runFields);
 
-export const { encode: encodeRuns, parse: parseRuns } = namedCodec<Runs, 'unit'>('unit', {
+export const { encode: encodeRuns, parse: parseRuns } = namedCodec<JobRuns, 'unit'>('unit', {
   runs: field.objects(runFields),
 });
 
@@ -46,15 +46,18 @@ export function encodeDesiredState(
   );
 }
 
-export function isRecordWithTrees(f: Fields): boolean {
+export function isRecordWithTrees(f: JsonFields): boolean {
   return f.text('desiredState').includes(filesSuffix);
 }
 
-export function isOnceRecord(f: Fields): boolean {
+export function isOnceRecord(f: JsonFields): boolean {
   return f.text('desiredState').endsWith(onceSuffix);
 }
 
-export function readDesiredState<State extends string>(f: Fields, states: readonly State[]): State {
+export function readDesiredState<State extends string>(
+  f: JsonFields,
+  states: readonly State[],
+): State {
   const word = f.text('desiredState');
   const state = states.find(
     (each) => word.startsWith(each) && suffixes.includes(word.slice(each.length)),

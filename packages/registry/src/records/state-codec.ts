@@ -1,5 +1,5 @@
-import { parseRecord, readCheckState, readCrash, readExit, runStages } from '@muster/core';
-import type { Fields, Parsed, StateReport, UnitState } from '@muster/core';
+import { parseRecord, readCheckState, readCrash, readExit, jobRunStages } from '@muster/core';
+import type { JsonFields, Parsed, StateReport, UnitState } from '@muster/core';
 import { timerStateFields } from './timer-codec.ts';
 import * as field from './fields.ts';
 import type { StoredKey } from '../store/store.ts';
@@ -20,7 +20,7 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   crash: field.optional(field.objectWith(readCrash)),
   cutsRequests: field.trueOrAbsent,
   port: field.optional(field.count),
-  mark: field.optional(field.object({ run: field.count, stage: field.oneOf(runStages) })),
+  mark: field.optional(field.object({ run: field.count, stage: field.oneOf(jobRunStages) })),
   timer: field.optional(field.object(timerStateFields)),
   kept: field.optional(
     field.object({
@@ -92,7 +92,7 @@ export function encodeState(s: StateReport): string {
  * Reads the code of a unit's problem. Older agents report only a message, so this is the one place
  * where muster parses one. A code that only a newer version knows is omitted.
  */
-function readProblemDetails(f: Fields): UnitState['problemDetails'] {
+function readProblemDetails(f: JsonFields): UnitState['problemDetails'] {
   const problem = f.textOrNull('problem');
   if (problem === null) return undefined;
   const details = f.optionalObject('problemDetails');

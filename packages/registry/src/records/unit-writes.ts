@@ -1,4 +1,4 @@
-import type { HomeWrite, LossWrite, UnitWrite } from '@muster/core';
+import type { StickyHomeWrite, MachineLossWrite, UnitWrite } from '@muster/core';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import { encodeLoss, encodeUnit } from './codec.ts';
@@ -21,12 +21,12 @@ export function unitRecordWrite(
 }
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */
-export function machineLossWrite(keys: Keys, { loss, expect }: LossWrite): ConditionalWrite {
+export function machineLossWrite(keys: Keys, { loss, expect }: MachineLossWrite): ConditionalWrite {
   const write = recordWrite(keys.loss(loss.machine), expect, loss, encodeLoss);
   return { ...write, expect: new Map([[keys.machine(loss.machine), 0], ...write.expect]) };
 }
 
-export function homesWrite(keys: Keys, homes: readonly HomeWrite[]): ConditionalWrite {
+export function homesWrite(keys: Keys, homes: readonly StickyHomeWrite[]): ConditionalWrite {
   const nonce = newNonce();
   const expected = new Map<string, number>();
   for (const { unit, expect, placementRevision } of homes) {

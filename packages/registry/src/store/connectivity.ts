@@ -1,7 +1,7 @@
 import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import { AnswerTooLargeError, CompactedError, LeaseGoneError, NoAnswerError } from './store.ts';
-import type { Grant, Renewal, Store } from './store.ts';
+import type { LeaseGrant, LeaseRenewal, Store } from './store.ts';
 
 /**
  * A process that is registered or leads renews a lease at least every 2 s. After a longer gap
@@ -141,14 +141,14 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /** Like `record`, for a call that grants a lease. */
-  async recordGrant(call: Promise<Grant>): Promise<Grant> {
+  async recordGrant(call: Promise<LeaseGrant>): Promise<LeaseGrant> {
     const grant = await this.record(call);
     this.#renewed(grant);
     return grant;
   }
 
   /** Like `recordRevision`, but a timeout is forgiven if it turns out to be an etcd election. */
-  async recordRenewal(call: Promise<Renewal>): Promise<Renewal> {
+  async recordRenewal(call: Promise<LeaseRenewal>): Promise<LeaseRenewal> {
     // Read the term now, as another lease's renewal may report a new one before this one fails.
     const raftTerm = this.#raftTerm;
     await call.catch((error: unknown) => {
@@ -162,7 +162,7 @@ export class ConnectivityTracker implements StoreConnectivity {
     return renewal;
   }
 
-  #renewed({ raftTerm = 0 }: Pick<Grant, 'raftTerm'>): void {
+  #renewed({ raftTerm = 0 }: Pick<LeaseGrant, 'raftTerm'>): void {
     const now = this.#clock.monotonic();
     const paused = this.#paused;
     if (paused !== null) {

@@ -2,7 +2,7 @@ import { StoreUnavailableError } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { FailoverStore } from './failover-store.ts';
-import type { Member } from './member-choice.ts';
+import type { MemberConnection } from './member-choice.ts';
 import { get, NoAnswerError, oneKey } from './store.ts';
 import type { Store } from './store.ts';
 
@@ -18,9 +18,9 @@ let health: Record<Name, Health>;
 let answerMs: Record<Name, number>;
 /** The members that have got a call or a watch, in order. Probes are written in capitals. */
 let asked: string[];
-let store: FailoverStore<Member>;
+let store: FailoverStore<MemberConnection>;
 
-function member(name: Name): Member {
+function member(name: Name): MemberConnection {
   const answer = async <T>(act: () => Promise<T>, isProbe = false): Promise<T> => {
     asked.push(isProbe ? name.toUpperCase() : name);
     const now = health[name];
@@ -137,7 +137,7 @@ test('a slow member is kept if the others are hardly faster', async () => {
 test('calls that are slow wherever they go are answered, and soon stay with one member', async () => {
   // The call delays the probe on its connection, so the idle members always seem faster.
   const busy = new Set<string>();
-  const all = (['a', 'b', 'c'] as const).map((name): Member => ({
+  const all = (['a', 'b', 'c'] as const).map((name): MemberConnection => ({
     ...memory,
     endpoint: name,
     txn: async (txn) => {

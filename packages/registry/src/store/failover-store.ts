@@ -1,12 +1,12 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Revision, Unsubscribe } from '@muster/core';
 import { MemberChoice, memberSilenceMs } from './member-choice.ts';
-import type { Member, MemberChoiceOptions } from './member-choice.ts';
+import type { MemberConnection, MemberChoiceOptions } from './member-choice.ts';
 import { NoAnswerError } from './store.ts';
 import type {
-  Grant,
+  LeaseGrant,
   LogPosition,
-  Renewal,
+  LeaseRenewal,
   Store,
   Txn,
   TxnResult,
@@ -22,7 +22,7 @@ const maxAttempts = 3;
  * picks, and is retried if that one fails. With several members a call outlasts an election, so an
  * error means an outage.
  */
-export class FailoverStore<M extends Member> implements Store {
+export class FailoverStore<M extends MemberConnection> implements Store {
   protected readonly choice: MemberChoice<M>;
   readonly #clock: Clock;
   readonly #closing = new AbortController();
@@ -38,7 +38,7 @@ export class FailoverStore<M extends Member> implements Store {
     return this.call((member) => member.txn(txn));
   }
 
-  grantLease(ttlSeconds: number): Promise<Grant> {
+  grantLease(ttlSeconds: number): Promise<LeaseGrant> {
     return this.call((member) => member.grantLease(ttlSeconds));
   }
 
@@ -46,7 +46,7 @@ export class FailoverStore<M extends Member> implements Store {
    * A renewal cannot wait for a failover. If the current member is suspected to be down, the
    * renewal also goes to a second one. Retries are left to the caller.
    */
-  async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<Renewal> {
+  async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<LeaseRenewal> {
     const { choice } = this;
     const { current } = choice;
     if (attempt > 0) choice.doubt(current);
@@ -200,6 +200,6 @@ export class FailoverStore<M extends Member> implements Store {
   }
 }
 
-function leftError({ endpoint }: Member): NoAnswerError {
+function leftError({ endpoint }: MemberConnection): NoAnswerError {
   return new NoAnswerError(`etcd at ${endpoint} is no longer used; another member is`);
 }

@@ -4,18 +4,18 @@ import { get, NoAnswerError, oneKey } from './store.ts';
 import type { Store } from './store.ts';
 
 /** The connection to one member of etcd. Its calls are not retried. */
-export interface Member extends Store {
+export interface MemberConnection extends Store {
   readonly endpoint: string;
 }
 
-export interface MemberConnections<M extends Member> {
+export interface MemberConnections<M extends MemberConnection> {
   /** Has at least one member. The first is used initially, unless `own` is set. */
   readonly all: readonly M[];
   /** The member that runs on this machine, if there is one. */
   readonly own?: M | undefined;
 }
 
-export interface MemberChoiceOptions<M extends Member> extends MemberConnections<M> {
+export interface MemberChoiceOptions<M extends MemberConnection> extends MemberConnections<M> {
   readonly clock: Clock;
   readonly log?: Log | undefined;
   /** Any key that this client may read. */
@@ -51,7 +51,7 @@ const returnEveryMs = 5000;
  * otherwise the same one until it fails. A member is healthy if it serves a linearizable read,
  * which needs a leader and a quorum. No health checks are sent while calls succeed.
  */
-export class MemberChoice<M extends Member> {
+export class MemberChoice<M extends MemberConnection> {
   readonly #options: MemberChoiceOptions<M>;
   readonly #onLeave = new Set<(isLost: boolean) => void>();
   #members: MemberConnections<M>;
@@ -207,7 +207,7 @@ export class MemberChoice<M extends Member> {
   }
 }
 
-function firstOf<M extends Member>({ all, own }: MemberConnections<M>): M {
+function firstOf<M extends MemberConnection>({ all, own }: MemberConnections<M>): M {
   const first = own ?? all[0];
   if (first === undefined) throw new Error('etcd needs at least one endpoint');
   return first;

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/core';
 import { maxRenewalAttempts } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
-import type { Renewal, Store } from './store.ts';
+import type { LeaseRenewal, Store } from './store.ts';
 
 /** An outage this long cannot be explained by an etcd election or a failover. */
 const longSilenceMs = 6000;
@@ -26,17 +26,17 @@ export function withRenewalRetries(
   /** The round trips of the last two answered renewals, in ms. */
   let trips = [0, 0];
   let unansweredSince: number | null = null;
-  const renewLease = async (lease: string, deadlineMs: number): Promise<Renewal> => {
+  const renewLease = async (lease: string, deadlineMs: number): Promise<LeaseRenewal> => {
     const beganAt = clock.monotonic();
     unansweredSince ??= beganAt;
     const isLongSilent = beganAt - unansweredSince >= longSilenceMs;
     const attemptTimeoutMs = isLongSilent
       ? deadlineMs
       : Math.min(deadlineMs / 2, 3 * Math.min(...trips));
-    const sent: Promise<Renewal>[] = [];
+    const sent: Promise<LeaseRenewal>[] = [];
     let dueAt = beganAt;
     let isAnswered = false;
-    const send = async (attempt: number): Promise<Renewal> => {
+    const send = async (attempt: number): Promise<LeaseRenewal> => {
       const sentAt = clock.monotonic();
       const sentAfterMs = sentAt - beganAt;
       dueAt = sentAt + attemptTimeoutMs;

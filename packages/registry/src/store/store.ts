@@ -16,13 +16,13 @@ export interface Store {
    */
   txn(txn: Txn): Promise<TxnResult>;
   /** Grants a lease. etcd may grant a longer TTL, because its minimum is about 2 seconds. */
-  grantLease(ttlSeconds: number): Promise<Grant>;
+  grantLease(ttlSeconds: number): Promise<LeaseGrant>;
   /**
    * Sends one keepalive.
    * @param attempt - how many earlier keepalives have no response yet (default 0). With several
    *   etcd members, a later one also goes to another member.
    */
-  renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<Renewal>;
+  renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<LeaseRenewal>;
   /** Returns the remaining and the granted TTL of a lease, or null if it does not exist. */
   leaseLeft(lease: string): Promise<LeaseLeft | null>;
   /** Ends a lease and removes its keys. A lease that does not exist is no error. */
@@ -61,19 +61,19 @@ export interface LogPosition {
   readonly atMost?: number;
 }
 
-export interface Grant {
+export interface LeaseGrant {
   readonly lease: string;
   readonly ttlSeconds: number;
   /** etcd's raft term, which grows with each election. Absent if the store has no elections. */
   readonly raftTerm?: number;
 }
 
-export interface LeaseLeft extends Pick<Grant, 'raftTerm'> {
+export interface LeaseLeft extends Pick<LeaseGrant, 'raftTerm'> {
   readonly leftSeconds: number;
   readonly grantedSeconds: number;
 }
 
-export interface Renewal extends Pick<Grant, 'raftTerm'> {
+export interface LeaseRenewal extends Pick<LeaseGrant, 'raftTerm'> {
   /** The new TTL, or 0 if the lease does not exist. */
   readonly ttlSeconds: number;
   /** The revision of the member that answered, which may lag behind the others. */
@@ -268,7 +268,7 @@ export function isInRange(range: KeyRange, key: string): boolean {
   return range.end === null ? key === range.key : key >= range.key && key < range.end;
 }
 
-export function keyOf(event: KeyEvent): string {
+export function eventKey(event: KeyEvent): string {
   return event.type === 'put' ? event.stored.key : event.key;
 }
 

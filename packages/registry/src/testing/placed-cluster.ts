@@ -1,12 +1,12 @@
-import { countersFor, InvalidInputError } from '@muster/core';
+import { restartCountersFor, InvalidInputError } from '@muster/core';
 import type {
   Assignment,
   Brake,
   Machine,
-  Packing,
+  PackingStrategy,
   PlacementFailures,
   Rebalance,
-  Role,
+  AssignmentRole,
   StateReport,
   Unit,
   UnitRegistry,
@@ -179,7 +179,7 @@ export class PlacedCluster {
   }
 
   /** Sets the policy, as another client does. */
-  setPolicy(placement: Packing): Promise<void> {
+  setPolicy(placement: PackingStrategy): Promise<void> {
     this.store.put(keys.policy, encodePolicy({ placement, origin: { by: 'other' } }, 'nonce'));
     return Promise.resolve();
   }
@@ -225,7 +225,11 @@ export class PlacedCluster {
   }
 
   /** Assigns a unit to a machine, as the leader does. Other machines keep their assignments. */
-  async assign(name: string, machine: string, role: Role = 'holder'): Promise<Assignment> {
+  async assign(
+    name: string,
+    machine: string,
+    role: AssignmentRole = 'holder',
+  ): Promise<Assignment> {
     const detail = await this.#registry.units.detail(name);
     if (detail === null) throw new InvalidInputError(`no unit ${name}`);
     const { unit, assignments } = detail;
@@ -234,7 +238,7 @@ export class PlacedCluster {
       machine,
       hash: unit.hash,
       desiredState: unit.desiredState === 'launched' ? ('launched' as const) : ('loaded' as const),
-      ...countersFor(unit, machine),
+      ...restartCountersFor(unit, machine),
       incarnation: unit.createRevision,
       role,
       reason: 'test',

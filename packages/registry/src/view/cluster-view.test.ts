@@ -1,6 +1,6 @@
 import { SharedClusterView } from './cluster-view.ts';
 import { ConnectivityTracker } from '../store/connectivity.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
@@ -26,7 +26,7 @@ test('a snapshot is the same object until a record has changed, even at the same
   const memory = new MemoryStore();
   const store = tellingNothing(memory.connect('test'));
   const [clock, log] = [realClock(), silentLog()];
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,

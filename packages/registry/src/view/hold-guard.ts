@@ -1,5 +1,5 @@
 import type { Revision } from '@muster/core';
-import { isHeld, RestoreHeldError } from '@muster/core/recovery';
+import { isRestorePending, RestoreHeldError } from '@muster/core/recovery';
 import { parseRestore } from '../records/restore-codec.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { Compare } from '../store/store.ts';
@@ -45,7 +45,7 @@ export class RestoreHoldGuard {
     this.#revision = null;
     const stored = (await identity.read([get(oneKey(keys.restore))])).gets[0]?.keys[0];
     const parsed = stored && parseRestore(stored);
-    if (parsed?.type === 'parsed' && isHeld(parsed.record)) {
+    if (parsed?.type === 'parsed' && isRestorePending(parsed.record)) {
       if (onlyStops && parsed.record.hold === 'held') return parsed.record.modRevision;
       throw new RestoreHeldError();
     }

@@ -1,5 +1,5 @@
 import { isRevoked } from '@muster/core';
-import type { Holder, HolderView, Unsubscribe } from '@muster/core';
+import type { Identity, IdentityView, Unsubscribe } from '@muster/core';
 import { parseHolder } from '../records/access-codec.ts';
 import type { Keys } from '../records/keys.ts';
 import { oneKey } from '../store/store.ts';
@@ -17,10 +17,10 @@ export interface HolderViewOptions extends Omit<
 const firstReadMs = 3000;
 
 /** Watches the records of issued certificates, from its creation until it is closed. */
-export class StoreHolderView implements HolderView {
+export class StoreHolderView implements IdentityView {
   readonly #options: HolderViewOptions;
   readonly #informer: Informer;
-  readonly #holders = new Map<string, Holder>();
+  readonly #holders = new Map<string, Identity>();
   readonly #malformed = new Set<string>();
 
   constructor(options: HolderViewOptions) {
@@ -40,7 +40,7 @@ export class StoreHolderView implements HolderView {
     return this.#informer.atLeast(1, firstReadMs);
   }
 
-  holders(): ReadonlyMap<string, Holder> {
+  holders(): ReadonlyMap<string, Identity> {
     return this.#holders;
   }
 

@@ -1,7 +1,7 @@
 // needs: etcd
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { ConnectivityTracker, withConnectivity } from '../store/connectivity.ts';
-import { MemoryKnownStore } from '../fake-registry.ts';
+import { MemoryIdentityStore } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
@@ -75,7 +75,7 @@ function watchAll(bare: Store): Watched {
   };
   let reads = 0;
   const log = recordingLog();
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,

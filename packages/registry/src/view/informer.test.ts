@@ -1,5 +1,5 @@
 import { ConnectivityTracker } from '../store/connectivity.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
 import { keysOf } from '../records/keys.ts';
@@ -34,7 +34,7 @@ function informerOf(
   store: Store,
   options: Pick<InformerOptions, 'ranges' | 'apply'> & Partial<InformerOptions>,
 ): Informer {
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,

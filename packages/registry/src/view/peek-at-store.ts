@@ -5,7 +5,7 @@ import { keysOf } from '../records/keys.ts';
 import { get, oneKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-export interface StoreGlance {
+export interface StorePeek {
   /** Null if the store holds no cluster. */
   readonly clusterId: string | null;
   readonly revision: Revision;
@@ -18,11 +18,11 @@ export interface StoreGlance {
  * cluster in an empty store.
  * @throws {StoreUntrustedError} if the record of the cluster does not parse
  */
-export async function glanceAtStore(
+export async function peekAtStore(
   store: Store,
   prefix: string,
   machine: string,
-): Promise<StoreGlance> {
+): Promise<StorePeek> {
   const keys = keysOf(prefix);
   const { gets, revision } = await store.txn({
     success: [get(oneKey(keys.cluster)), get(keys.range('assignment', machine))],

@@ -1,23 +1,23 @@
 import type { StoreIdentityRecord } from '@muster/core';
-import type { HoldState } from '@muster/core/recovery';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import type { RestoreHoldState } from '@muster/core/recovery';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { encodeCluster } from '../records/codec.ts';
 import { keysOf } from '../records/keys.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { realClock } from '../store/real-clock.ts';
-import { actedOnOf, StoreIdentityCheck } from './store-identity.ts';
+import { lastActedOnRevision, StoreIdentityCheck } from './store-identity.ts';
 
 const keys = keysOf('/muster');
 const restore = { id: 'wanted', firstRevision: 10 };
 const accepted = { clusterId: 'c', revision: 9, restore, actedOn: 5 };
 let store: MemoryStore;
-let knownStore: MemoryKnownStore;
+let knownStore: MemoryIdentityStore;
 
 beforeEach(() => {
   store = new MemoryStore({ clock: realClock() });
   store.put(keys.cluster, encodeCluster('c', 1));
-  knownStore = new MemoryKnownStore();
+  knownStore = new MemoryIdentityStore();
 });
 
 function checkWith(known: StoreIdentityRecord, objection?: () => Promise<string | null>) {
@@ -32,7 +32,7 @@ function checkWith(known: StoreIdentityRecord, objection?: () => Promise<string 
   });
 }
 
-function writeRestore(id: string, hold: HoldState): void {
+function writeRestore(id: string, hold: RestoreHoldState): void {
   const facts = { fileHash: null, savedAt: 0, at: 0, server: 's', machines: [], isForced: false };
   const text = encodeRestore({ ...facts, ...restore, id, hold });
   do store.put(keys.restore, text);
@@ -58,11 +58,11 @@ test('a restore is noticed by a machine whose older musterd could not read the l
 
 test('revisions count as acted on only after the hold', async () => {
   const check = checkWith(accepted);
-  const actedOn = async (hold: HoldState): Promise<number | null> => {
+  const actedOn = async (hold: RestoreHoldState): Promise<number | null> => {
     writeRestore('wanted', hold);
     await check.verify();
     await check.close();
-    return knownStore.known && actedOnOf(knownStore.known);
+    return knownStore.known && lastActedOnRevision(knownStore.known);
   };
   expect(await actedOn('held')).toBe(5);
   expect(await actedOn('over')).toBe(store.revision);
@@ -72,7 +72,7 @@ test('the highest revision outlasts the loss of trust', async () => {
   const check = checkWith({ clusterId: 'c', revision: 77 });
   await expect(check.verify()).rejects.toThrow('went back');
   await check.close();
-  expect(knownStore.known && actedOnOf(knownStore.known)).toBe(77);
+  expect(knownStore.known && lastActedOnRevision(knownStore.known)).toBe(77);
 });
 
 test('an objection makes the right store untrusted', async () => {

@@ -5,10 +5,10 @@ import type {
   Revision,
   StoreIdentityRecord,
   StoreIdentityStore,
-  StoreLogRecord,
+  RaftLogIdentity,
   Unsubscribe,
 } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import { isRestorePending } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { encodeCluster, parseCluster } from '../records/codec.ts';
 import type { Keys } from '../records/keys.ts';
@@ -48,7 +48,7 @@ interface KnownCluster extends Omit<StoreIdentityRecord, 'log' | 'restore' | 'ac
   restore?: StoreIdentityRecord['restore'];
   actedOn?: Revision | undefined;
   /** The last known position of etcd's raft log. Null if it was not read yet. */
-  log: StoreLogRecord | null;
+  log: RaftLogIdentity | null;
 }
 
 /** Is saved as the revision of a restored store, so that it stays untrusted after a restart. */
@@ -57,7 +57,7 @@ const acceptRemedy = 'to go on with it, run "musterctl accept" as root on each m
 const foundBefore = 'an earlier check found that it was restored from a backup or is another one';
 
 /** Returns the highest revision that a machine has acted on. */
-export function actedOnOf({
+export function lastActedOnRevision({
   actedOn,
   revision,
 }: Pick<KnownCluster, 'actedOn' | 'revision'>): Revision {
@@ -251,7 +251,7 @@ export class StoreIdentityCheck {
   #recordRestore(known: KnownCluster, restore: Restore): void {
     const { id, firstRevision } = restore;
     const before = known.actedOn ?? (known.revision < firstRevision ? known.revision : 0);
-    const actedOn = isHeld(restore) ? before : undefined;
+    const actedOn = isRestorePending(restore) ? before : undefined;
     if (known.restore !== undefined && known.actedOn === actedOn) return;
     known.restore = { id, firstRevision };
     known.actedOn = actedOn;

@@ -1,4 +1,4 @@
-import type { Revision, StoreLogRecord } from '@muster/core';
+import type { Revision, RaftLogIdentity } from '@muster/core';
 import type { LogPosition } from '../store/store.ts';
 
 /** The lowest log position that the known store can have now. See `LogPosition`. */
@@ -10,7 +10,7 @@ interface LogFloor {
 
 export function raftLogFloorOf(known: {
   readonly revision: Revision;
-  readonly log: StoreLogRecord | null;
+  readonly log: RaftLogIdentity | null;
 }): LogFloor {
   // If the log was never read, the only safe bound is that it had 0 entries at that revision.
   return known.log ?? { etcdCluster: null, surplus: -known.revision };
@@ -31,6 +31,6 @@ export function raftLogProblem(
 export function updateRaftLogRecord(
   floor: LogFloor,
   { etcdCluster, atLeast = floor.surplus }: LogPosition,
-): StoreLogRecord {
+): RaftLogIdentity {
   return { etcdCluster, surplus: Math.max(floor.surplus, atLeast) };
 }

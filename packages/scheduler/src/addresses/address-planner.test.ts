@@ -1,4 +1,4 @@
-import { nameTable } from '@muster/core';
+import { buildHostNameTable } from '@muster/core';
 import type { AddressChange } from '@muster/core';
 import fc from 'fast-check';
 import { Planner } from '../planner/planner.ts';
@@ -62,7 +62,7 @@ class NamedCluster {
   /** Returns machines, in parentheses if the copy is not up. */
   lookUp(label: string): string {
     const all = [...this.cluster.addresses.values()].flatMap((stored) => [...stored.values()]);
-    return nameTable(all)
+    return buildHostNameTable(all)
       .filter(({ name }) => name === `${label}.muster`)
       .map(({ address: { machine, isUp } }) => (isUp ? machine : `(${machine})`))
       .sort()

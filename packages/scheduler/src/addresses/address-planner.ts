@@ -1,5 +1,5 @@
 import type { AddressChange, ChangedRecords } from '@muster/core';
-import { hostUsesOf } from '@muster/core/routes';
+import { routeHostRefsOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
 import type { AbsenceTimes, Plan } from '../placement/plan.ts';
 import { hasUnsettledRoutes, storedRoutes, unpublishedRolloutRoutes } from './address-routes.ts';
@@ -34,7 +34,7 @@ export class AddressPlanner {
     const ending =
       this.#routed.size === 0 ? [] : [...states.keys()].filter((name) => this.#routed.has(name));
     for (const name of new Set([...units, ...addresses, ...kept, ...ending])) {
-      const uses = hostUsesOf(snapshot, name).length + storedRoutes(snapshot, name).length;
+      const uses = routeHostRefsOf(snapshot, name).length + storedRoutes(snapshot, name).length;
       if (uses > 0) this.#routed.add(name);
       else this.#routed.delete(name);
     }

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { isRolledOut, storedFacts, wantedRevision } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
-import { autoPort, hostUsesOf, routeKey } from '@muster/core/routes';
+import { isRolledOut, unitFactsIn, wantedRevision } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import { autoPort, routeHostRefsOf, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
@@ -15,7 +15,7 @@ export function withPermittedRoutes(
   if (before.length === 0 && addresses.every(({ routes }) => routes === undefined))
     return addresses;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-  const named = new Set(hostUsesOf(snapshot, name).map(routeKey));
+  const named = new Set(routeHostRefsOf(snapshot, name).map(routeKey));
   // Keep stored routes as placeholders: a new file without them may fail and be rolled back.
   const awaited = new Map(before.map((route) => [routeKey(route), { ...route, port: autoPort }]));
   // Keep hosts that the unit already has: in an adoption, unit and host change owner separately.
@@ -35,7 +35,7 @@ export function withPermittedRoutes(
 /** Whether the routes in a unit's addresses may change although none of its own records does. */
 export function hasUnsettledRoutes(snapshot: ClusterSnapshot, name: string): boolean {
   const stored = storedRoutes(snapshot, name);
-  const uses = hostUsesOf(snapshot, name);
+  const uses = routeHostRefsOf(snapshot, name);
   const named = new Set(uses.map(routeKey));
   return (
     stored.some((route) => route.port === autoPort || !named.has(routeKey(route))) ||
@@ -56,7 +56,9 @@ function mayGetHost(snapshot: ClusterSnapshot, name: string, host: string): bool
   if (unit !== undefined) return record.project === (unit.project?.name ?? null);
   // A kept unit that is not in the backup has no known owner. It gets a host that is in use only at
   // the end of the hold, when an operator has reviewed it.
-  return isHeld(snapshot.restore) || (record.project === null && record.paths.length === 0);
+  return (
+    isRestorePending(snapshot.restore) || (record.project === null && record.paths.length === 0)
+  );
 }
 
 /** Returns the keys of routes that a rollout launches, but that none of its units publishes yet. */
@@ -66,7 +68,7 @@ export function unpublishedRolloutRoutes(snapshot: ClusterSnapshot): ReadonlySet
     if (isRolledOut(project)) continue;
     for (const [name, { hash, desiredState }] of wantedRevision(snapshot, project)?.units ?? []) {
       if (desiredState !== 'launched') continue;
-      for (const route of storedFacts(snapshot, name, hash).routing.routes ?? [])
+      for (const route of unitFactsIn(snapshot, name, hash).routing.routes ?? [])
         named.add(routeKey(route));
       // Skip destroyed units, whose addresses only hold the route until the new unit has it.
       if (!snapshot.units.has(name)) continue;
@@ -107,7 +109,7 @@ function awaitsOtherUnit(snapshot: ClusterSnapshot, name: string, route: Route):
     routes.some((each) => routeKey(each) === routeKey(route));
   const takers = [...(wantedRevision(snapshot, project)?.units ?? [])]
     .filter(([, { desiredState }]) => desiredState === 'launched')
-    .filter(([unit, { hash }]) => hasRoute(storedFacts(snapshot, unit, hash).routing.routes))
+    .filter(([unit, { hash }]) => hasRoute(unitFactsIn(snapshot, unit, hash).routing.routes))
     .map(([unit]) => unit);
   const isUp = (unit: string): boolean =>
     [...(snapshot.addresses.get(unit)?.values() ?? [])].some(

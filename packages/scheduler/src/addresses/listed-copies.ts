@@ -1,6 +1,6 @@
-import { factsOf, isHolder, networkNames, reachablePorts, storedFacts } from '@muster/core';
+import { factsOf, isHolder, networkNames, reachablePorts, unitFactsIn } from '@muster/core';
 import type { Address, AddressChange, Assignment, ClusterSnapshot } from '@muster/core';
-import { isHeld, keptCopiesOf } from '@muster/core/recovery';
+import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy } from '@muster/core/recovery';
 import { autoPort, routeKey } from '@muster/core/routes';
 import { isWanted } from '../hosts/unit-status.ts';
@@ -80,7 +80,7 @@ function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): A
   const kept = keptAddresses(snapshot, name);
   if (kept.length === 0) return usual;
   const others = usual.filter(({ machine }) => !kept.some((each) => each.machine === machine));
-  if (storedFacts(snapshot, name, snapshot.units.get(name)?.hash ?? '').isGlobal)
+  if (unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '').isGlobal)
     return [...others, ...kept];
   return others.some(({ isUp, machine }) => isUp && snapshot.machines.has(machine)) ? others : kept;
 }
@@ -144,7 +144,10 @@ function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): bo
   const { addresses, assignments, restore } = snapshot;
   if ([addresses, assignments].some((records) => records.get(unit)?.has(machine))) return true;
   if (restore === null) return false;
-  return isHeld(restore) || ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit));
+  return (
+    isRestorePending(restore) ||
+    ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit))
+  );
 }
 
 function nameOf(unit: string): string | undefined {

@@ -1,14 +1,14 @@
 import {
-  failureAmong,
-  failureOfFile,
+  findBlockingFailure,
+  changeFailureOfFile,
   groupBy,
   movesUnderWay,
-  storedFacts,
+  unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
 import type {
   Assignment,
-  Change,
+  RollingChange,
   ChangeContent,
   ChangeFailure,
   RollingRequest,
@@ -50,7 +50,7 @@ const maxForgiven = 64;
 export function evaluateRollingChange(
   plan: PlanState,
   name: string,
-  stored: Change | null,
+  stored: RollingChange | null,
 ): RollingChangeStatus {
   const { model } = plan;
   const all = changeMembersOf(model, name);
@@ -88,7 +88,7 @@ function withoutCompleted(
   record: ChangeContent,
 ): ChangeContent {
   const { model } = plan;
-  const isHeld = (unit: Unit): boolean => failureAmong(record.failures, unit) !== null;
+  const isHeld = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
   const requests = record.requests.filter(({ id }) => {
     const isOwn = ({ rolling }: Unit): boolean => rolling?.id === id;
     const units = members.units.filter(isOwn);
@@ -102,7 +102,7 @@ function withoutCompleted(
     const unit = model.snapshot.units.get(name);
     if (unit === undefined || unit.hash === good || model.pending.has(name)) return [];
     const isOpen = requests.some(({ id }) => id === unit.rolling?.id);
-    if (isOpen || failureOfFile(record, unit.hash) !== null) return [];
+    if (isOpen || changeFailureOfFile(record, unit.hash) !== null) return [];
     const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])];
     const works = copies.some((copy) => copy.hash === unit.hash && hasBeenUp(model, copy));
     return works ? [[name, unit.hash] as const] : [];
@@ -115,7 +115,7 @@ function withoutCompleted(
 function requestsOf(
   model: Model,
   { units }: ChangeMembers,
-  stored: Change | null,
+  stored: RollingChange | null,
 ): RollingRequest[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
   const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
@@ -157,7 +157,10 @@ function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Ma
 }
 
 /** Drops rollback targets of kept units, whose file from the backup may be long outdated. */
-function withoutOutdated({ snapshot, kept }: Model, good: Change['good']): Change['good'] {
+function withoutOutdated(
+  { snapshot, kept }: Model,
+  good: RollingChange['good'],
+): RollingChange['good'] {
   if (kept.size === 0) return good;
   const rest = [...good].filter(([name, hash]) =>
     keptCopiesOf(snapshot, name).every((copy) => copy.hash === hash),
@@ -173,13 +176,13 @@ function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
 function withoutClearedFailures(
   plan: PlanState,
   { units }: ChangeMembers,
-  stored: Change | null,
-): Pick<Change, 'failures' | 'forgiven'> {
+  stored: RollingChange | null,
+): Pick<RollingChange, 'failures' | 'forgiven'> {
   const { model } = plan;
   const all = stored?.failures ?? [];
   const forgiven = [...(stored?.forgiven ?? [])];
   const failures = all.filter((failure) => {
-    const held = units.filter((unit) => failureAmong(all, unit) === failure);
+    const held = units.filter((unit) => findBlockingFailure(all, unit) === failure);
     if (held.length === 0) return false;
     if (failure.code === 'companion') return hasCause(model, failure);
     if (isFailedInstanceStopped(model, failure)) return false;
@@ -221,13 +224,13 @@ function withFaults(
   plan: PlanState,
   members: ChangeMembers,
   { record, since }: { readonly record: ChangeContent; readonly since: number },
-): Pick<RollingChangeStatus, 'rollbacks'> & Pick<Change, 'failures'> {
+): Pick<RollingChangeStatus, 'rollbacks'> & Pick<RollingChange, 'failures'> {
   const { model } = plan;
   let { failures } = record;
   const rollbacks: ChangeMember[] = [];
   const note = ({ name, hash, rolling }: Unit, machine: string, fault: ChangeFault): void => {
     const request = record.requests.find(({ id }) => id === rolling?.id);
-    if (request === undefined || failureAmong(failures, { hash, rolling: request }) !== null)
+    if (request === undefined || findBlockingFailure(failures, { hash, rolling: request }) !== null)
       return;
     // Never record a failure for the last good file, so that a rollback to it stays possible.
     if (request.isRestart !== true && record.good.get(name) === hash) return;
@@ -294,8 +297,8 @@ function availabilityOf(
   const launched = units.filter(({ desiredState }) => desiredState === 'launched');
   const needsCanary = launched.some((unit) => {
     const { name, hash } = unit;
-    if (failureAmong(failures, unit) !== null) return false;
-    const { availability, replacement } = storedFacts(snapshot, name, hash).requirements;
+    if (findBlockingFailure(failures, unit) !== null) return false;
+    const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
     return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
   });
   const hasCanary = (): boolean =>

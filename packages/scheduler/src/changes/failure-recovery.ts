@@ -1,4 +1,10 @@
-import { hasCountersOf, isHolder, nextAfterStop, storedFacts, waitsForTurn } from '@muster/core';
+import {
+  hasCurrentCounters,
+  isHolder,
+  instancesUnblockedByStop,
+  unitFactsIn,
+  waitsForTurn,
+} from '@muster/core';
 import type { Assignment, ChangeFailure } from '@muster/core';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -12,7 +18,7 @@ const afterCrashMs = 10 * 60_000;
 function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | null {
   const { unit, machine, hash, rolledBack } = failure;
   const record = snapshot.units.get(unit);
-  const { isGlobal } = storedFacts(snapshot, unit, hash);
+  const { isGlobal } = unitFactsIn(snapshot, unit, hash);
   const isThis = (other: { readonly unit: string; readonly machine: string }): boolean =>
     other.unit === unit && (!isGlobal || other.machine === machine);
   if (record?.desiredState !== 'launched' || rolledBack.some(isThis)) return null;
@@ -41,7 +47,7 @@ export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignme
 /** Whether a user has stopped the failed instance, so that the change goes on with the others. */
 export function isFailedInstanceStopped({ snapshot }: Model, failure: ChangeFailure): boolean {
   const isStopped = snapshot.units.get(failure.unit)?.desiredState === 'loaded';
-  return isStopped && nextAfterStop(snapshot, failure) !== null;
+  return isStopped && instancesUnblockedByStop(snapshot, failure) !== null;
 }
 
 /** Whether the failed copy is starting again, so that the change may soon resume. */
@@ -50,7 +56,7 @@ export function mayFailureClearSoon(model: Model, failure: ChangeFailure): boole
   if (copy === null || failure.code === 'companion' || !model.hosts.has(copy.machine)) return false;
   if (hasCrashedLate(model, failure, copy)) return false;
   const unit = model.snapshot.units.get(copy.unit);
-  if (unit !== undefined && !hasCountersOf(unit, copy)) return true;
+  if (unit !== undefined && !hasCurrentCounters(unit, copy)) return true;
   return (
     hasReachedDesiredState(model, copy.unit, copy.machine) ||
     rollingChangeFaultOf(model, copy) === null

@@ -1,9 +1,9 @@
 import {
-  changeOf,
-  failedChangePhrase,
-  failureText,
+  rollingChangeOf,
+  describeFailedOutcome,
+  formatUnitFailure,
   formatTimeSpan,
-  storedFacts,
+  unitFactsIn,
 } from '@muster/core';
 import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
 import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
@@ -13,7 +13,7 @@ import type { Model } from '../model/model.ts';
 export type ChangeFault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
 
 export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
-  return storedFacts(snapshot, unit, hash).requirements;
+  return unitFactsIn(snapshot, unit, hash).requirements;
 }
 
 /** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
@@ -24,7 +24,7 @@ export function rollingChangeFaultOf(model: Model, copy: Assignment): ChangeFaul
   const crash = crashFaultOf(model, copy);
   if (!hasFailedOn(model, unit, machine)) return crash;
   const { invocationId } = state;
-  const reason = failedChangePhrase(state, requirementsOf(model, copy).check?.startMs);
+  const reason = describeFailedOutcome(state, requirementsOf(model, copy).check?.startMs);
   const isUnhealthy = conditionOn(model, unit, machine) === 'unhealthy';
   return { code: isUnhealthy ? 'unhealthy' : (crash?.code ?? 'failed'), reason, invocationId };
 }
@@ -38,7 +38,7 @@ export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null
   if (crash === null) return null;
   const { result, exit = null, ranMs, upMs, invocationId } = crash;
   const { check, availability } = requirementsOf(model, copy);
-  const how = failureText(copy.unit, result, exit);
+  const how = formatUnitFailure(copy.unit, result, exit);
   if (upMs === 0) {
     if (check === null && ranMs < availability.minReadyMs) return null;
     const reason = `its start failed after ${formatTimeSpan(ranMs)}: ${how}`;
@@ -53,7 +53,7 @@ export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null
 /** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
 export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
   const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
-  const change = changeOf(model.snapshot, copy.unit);
+  const change = rollingChangeOf(model.snapshot, copy.unit);
   if (crash === undefined || crash.result === 'success' || change === null) return null;
   if (copy.modRevision < change.createRevision) return null;
   return change.forgiven.includes(crash.invocationId ?? '') ? null : crash;

@@ -1,4 +1,4 @@
-import { hasCountersOf, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
+import { hasCurrentCounters, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
 import type { Assignment, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -41,7 +41,7 @@ export function isAssignmentCurrent({ unit, copy }: ChangeMember): boolean {
     copy.hash === unit.hash &&
     copy.desiredState === 'launched' &&
     copy.incarnation === unit.createRevision &&
-    hasCountersOf(unit, copy)
+    hasCurrentCounters(unit, copy)
   );
 }
 

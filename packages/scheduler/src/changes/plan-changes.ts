@@ -1,5 +1,11 @@
-import { changeOf, failureAmong, isHolder, templateOf, waitsForTurn } from '@muster/core';
-import type { Change, ChangeContent, ChangeWrite } from '@muster/core';
+import {
+  rollingChangeOf,
+  findBlockingFailure,
+  isHolder,
+  templateOf,
+  waitsForTurn,
+} from '@muster/core';
+import type { RollingChange, ChangeContent, ChangeWrite } from '@muster/core';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -101,7 +107,7 @@ function rollBackCompanions(
       reason: `it was restarted together with ${failed.unit.name}, which has failed`,
       rolledBack: [],
     };
-    const all = failureAmong(failures, member.unit) === null ? [...failures, own] : failures;
+    const all = findBlockingFailure(failures, member.unit) === null ? [...failures, own] : failures;
     const record = { ...review.record, failures: markForRollback(all, member) };
     reviews.set(key, { ...review, record, isComplete: false });
   }
@@ -121,7 +127,7 @@ export function planChangeRecordWrites(
   const writes: ChangeWrite[] = [];
   let findsFailure = false;
   for (const [name, review] of reviews) {
-    const stored = changeOf(snapshot, name);
+    const stored = rollingChangeOf(snapshot, name);
     const tried = [...new Set([...review.record.trials, ...(trials.get(name) ?? [])])].sort();
     const record = review.isComplete
       ? null
@@ -136,7 +142,7 @@ export function planChangeRecordWrites(
 }
 
 /** Compares `good` by identity, because that map is replaced only when it changes. */
-function isSame(stored: Change | null, next: ChangeContent | null): boolean {
+function isSame(stored: RollingChange | null, next: ChangeContent | null): boolean {
   if (stored === null || next === null) return stored === next;
   const textOf = ({ requests, failures, trials, forgiven }: ChangeContent): string =>
     JSON.stringify([requests, failures, trials, forgiven]);

@@ -1,4 +1,9 @@
-import { failureAmong, goodFileOf, movesUnderWay, unitsThatMayBeDown } from '@muster/core';
+import {
+  findBlockingFailure,
+  storedLastGoodFile,
+  movesUnderWay,
+  unitsThatMayBeDown,
+} from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -59,7 +64,7 @@ export function isMarkedForRollback(
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: ChangeMember): boolean {
-  return (goodFileOf(snapshot, unit) ?? unit.hash) !== unit.hash;
+  return (storedLastGoodFile(snapshot, unit) ?? unit.hash) !== unit.hash;
 }
 
 function isUnhealthy(model: Model, { copy: { unit, machine } }: ChangeMember): boolean {
@@ -88,7 +93,7 @@ export function markForRollback(
   failures: readonly ChangeFailure[],
   { unit, copy: { machine } }: ChangeMember,
 ): readonly ChangeFailure[] {
-  const holding = failureAmong(failures, unit);
+  const holding = findBlockingFailure(failures, unit);
   return failures.map((failure) => {
     const { rolledBack } = failure;
     const isListed = rolledBack.some((each) => each.unit === unit.name && each.machine === machine);

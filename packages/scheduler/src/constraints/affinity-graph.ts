@@ -1,4 +1,9 @@
-import { compileGlob, parseUnitName, readPeer, stronglyConnectedComponents } from '@muster/core';
+import {
+  compileGlob,
+  parseUnitName,
+  parseMachineOf,
+  stronglyConnectedComponents,
+} from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
@@ -53,7 +58,7 @@ export class AffinityGraph {
   }
 
   #matchesOf(word: string): readonly string[] {
-    if (readPeer(word).type === 'name') return [word];
+    if (parseMachineOf(word).type === 'name') return [word];
     const known = this.#otherMatches.get(word);
     if (known !== undefined) return known;
     const glob = compileGlob(word);
@@ -129,7 +134,7 @@ export class AffinityGraph {
   #patternOf(word: string): Pattern | null {
     const known = this.#patterns.get(word);
     if (known !== undefined) return known;
-    if (readPeer(word).type === 'name') return null;
+    if (parseMachineOf(word).type === 'name') return null;
     const glob = compileGlob(word);
     const pattern = { glob, users: new Set<string>(), matches: new Set<string>() };
     this.#patterns.set(word, pattern);

@@ -1,5 +1,5 @@
 import { isDown } from '@muster/core';
-import { autoPorts } from '@muster/core/routes';
+import { autoPortRange } from '@muster/core/routes';
 import { reportedState } from '../hosts/unit-status.ts';
 import type { Constraint } from './constraint.ts';
 
@@ -11,7 +11,7 @@ export const autoPortConstraint: Constraint = {
   reject: ({ name, confinedIn, requirements: { resources, isGlobal } }, host, model) => {
     if (resources === null || isGlobal || host.placed.has(name)) return null;
     for (const { protocol, port } of resources.ports) {
-      const isInRange = port >= autoPorts.first && port <= autoPorts.last;
+      const isInRange = port >= autoPortRange.first && port <= autoPortRange.last;
       // A confined project uses the same port range for fixed and automatic ports.
       if (protocol !== 'tcp' || (!isInRange && confinedIn === undefined)) continue;
       for (const other of host.placed.keys()) {

@@ -1,4 +1,4 @@
-import type { Glob, Refusal } from '@muster/core';
+import type { Glob, PlacementRefusal } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -13,7 +13,7 @@ export function findUnitConflict(
   unit: UnitSpec,
   host: Host,
   counts: (other: UnitSpec) => boolean = () => true,
-): Refusal | null {
+): PlacementRefusal | null {
   const conflictingGlob = ({ name }: UnitSpec, by: UnitSpec): Glob | undefined =>
     by.conflicts.find((glob) => glob.matches(name));
   const owner = firstByName(host.withConflicts.keys(), (name) => {
@@ -58,7 +58,7 @@ export function firstByName(
 }
 
 /** Describes a conflict with a unit that is terminating on the machine. Null if there is none. */
-function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
+function conflictEndingOn(unit: UnitSpec, host: Host): PlacementRefusal | null {
   const conflictingGlob = (by: UnitSpec | undefined): Glob | undefined =>
     by?.conflicts.find((glob) => glob.matches(unit.name));
   const owner = firstByName(host.terminatingWithConflicts.keys(), (name) => {

@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Refusal, Requirements } from '@muster/core';
+import type { ClusterSnapshot, PlacementRefusal, Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { AffinityGraph } from './affinity-graph.ts';
@@ -32,17 +32,17 @@ export interface Constraint {
     host: Host,
     context: ConstraintContext,
     together: ReadonlySet<string>,
-  ) => Refusal | null;
+  ) => PlacementRefusal | null;
   /** Returns why a placed unit has to leave, or null. Absent if the constraint never evicts. */
   readonly evict?: (unit: UnitSpec, host: Host, context: ConstraintContext) => string | null;
 }
 
-export function refusalFor(reason: string | null): Refusal | null {
+export function refusalFor(reason: string | null): PlacementRefusal | null {
   return reason === null ? null : { reason };
 }
 
 /** Builds a refusal that blames another unit. `what` continues a sentence after that name. */
-export function refusalBlaming(unit: string, what: string): Refusal {
+export function refusalBlaming(unit: string, what: string): PlacementRefusal {
   return { reason: `${unit} ${what}`, blockedBy: unit };
 }
 

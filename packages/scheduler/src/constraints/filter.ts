@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { autoPortConstraint } from './chosen-ports.ts';
@@ -40,7 +40,7 @@ export function rejectionReason(
   unit: UnitSpec,
   host: Host,
   together: ReadonlySet<string> = none,
-): Refusal | null {
+): PlacementRefusal | null {
   for (const { reject } of constraints) {
     const refusal = reject(unit, host, model, together);
     if (refusal !== null) return refusal;

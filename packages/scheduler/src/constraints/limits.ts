@@ -1,6 +1,6 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { limitsIn, machinesMismatch, ownerOf } from '@muster/core/confinement';
+import { projectLimitsIn, projectMachineMismatch, owningProjectOf } from '@muster/core/confinement';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalFor } from './constraint.ts';
@@ -14,14 +14,14 @@ export const projectLimitsConstraint: Constraint = {
 };
 
 function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string | null {
-  const all = limitsIn(snapshot);
-  const project = all.size === 0 ? null : ownerOf(unit.name, all.keys());
+  const all = projectLimitsIn(snapshot);
+  const project = all.size === 0 ? null : owningProjectOf(unit.name, all.keys());
   if (project === null) return null;
   // An older API server knows no limits, and may have stored the unit without a sandbox.
   if (unit.confinedIn !== project)
     return `its name belongs to the confined project ${project}, but it has no sandbox: destroy it, and apply it with ${project}`;
   const own = all.get(project);
-  return own == null ? null : machinesMismatch(own, host.metadata);
+  return own == null ? null : projectMachineMismatch(own, host.metadata);
 }
 
 /** These reasons only prevent placement. A running unit is safe: its file contains the sandbox. */
@@ -31,7 +31,7 @@ function placementBlocker(
   snapshot: ClusterSnapshot,
 ): string | null {
   if (confinedIn === undefined) return null;
-  if (limitsIn(snapshot).get(confinedIn) === null)
+  if (projectLimitsIn(snapshot).get(confinedIn) === null)
     return `the limits of ${confinedIn} cannot be read: mend their record with etcdctl`;
   const machine = snapshot.machines.get(id);
   if (!knowsFeature(machine ?? {}, 'limits')) return 'its musterd is too old for confined units';

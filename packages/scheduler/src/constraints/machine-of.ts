@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import { compileGlob, isHolder } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -10,7 +10,7 @@ function missingPeerReason(
   host: Host,
   { affinity }: ConstraintContext,
   together: ReadonlySet<string>,
-): Refusal | null {
+): PlacementRefusal | null {
   // Fast path: most units have no `MachineOf=`.
   if (unit.requirements.machineOf.length === 0) return null;
   for (const peer of affinity.peersOf(unit)) {

@@ -1,6 +1,6 @@
 import type { Requirements } from '@muster/core';
 import { metadataMismatch, podmanMismatch } from '@muster/core';
-import { architectureMismatch, unknownFileSupport } from '@muster/core/files';
+import { architectureMismatch, whyFilesMayBeUnsupported } from '@muster/core/files';
 import { haproxyMismatch } from '@muster/core/routes';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -31,7 +31,7 @@ const architecture = machineConstraint(['files'], ({ files }, machine) =>
 
 /** Rejects a musterd that is too old for `Files=`: it could not parse the assignment. */
 const fileSupport = machineConstraint(['files'], ({ files }, machine) =>
-  unknownFileSupport(files, machine),
+  whyFilesMayBeUnsupported(files, machine),
 );
 
 /** The unit of a Quadlet file needs a podman whose generator knows the types of its files. */

@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import {
   describePortConflict,
   findPortConflict,
@@ -20,7 +20,7 @@ export function missingResources(
   unit: UnitSpec,
   host: Host,
   without: ReadonlySet<string> = noUnits,
-): Refusal | null {
+): PlacementRefusal | null {
   if (unit.requirements.resources === null) return null;
   const missing = resourceShortage(host.hostResources, unit, without);
   if (missing !== null) return missing;

@@ -1,5 +1,5 @@
-import { movesUnderWay, predecessorsOf } from '@muster/core';
-import type { ClusterSnapshot, Refusal } from '@muster/core';
+import { movesUnderWay, dataPredecessorsOf } from '@muster/core';
+import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
@@ -24,9 +24,9 @@ function predecessorRefusal(
   snapshot: ClusterSnapshot,
   name: string,
   machine: string,
-): Refusal | null {
+): PlacementRefusal | null {
   const { units, assignments, states } = snapshot;
-  for (const other of predecessorsOf(snapshot, name)) {
+  for (const other of dataPredecessorsOf(snapshot, name)) {
     if (units.has(other))
       return refusalBlaming(other, 'has the same data, and has to be destroyed first');
     if ([assignments, states].some((records) => records.get(other)?.has(machine) === true))

@@ -1,5 +1,5 @@
 import { activityOf, isDown, movesUnderWay } from '@muster/core';
-import type { Explainer, RequestedMove, UnitDeparture } from '@muster/core';
+import type { Explainer, RequestedMove, DrainDeparture } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { hasJobExited, hostOfHolder, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -27,7 +27,7 @@ export function explainDrain(
   model: Model,
   machine: string,
   isForced: boolean,
-): readonly UnitDeparture[] {
+): readonly DrainDeparture[] {
   const { snapshot, hosts } = model;
   const found = new Map<string, Shown>();
   const task = snapshot.maintenance.get(machine)?.task;
@@ -63,7 +63,7 @@ export function explainDrain(
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-type Shown = Omit<UnitDeparture, 'isLeftRunning'>;
+type Shown = Omit<DrainDeparture, 'isLeftRunning'>;
 
 /** Explains the units of the host that are not in `found`. */
 function explainHost(

@@ -1,14 +1,14 @@
 import {
-  changeOf,
-  checkNote,
-  failureText,
+  rollingChangeOf,
+  healthCheckNote,
+  formatUnitFailure,
   formatTimeSpan,
-  heldBackNote,
+  describeHaltedChange,
   isDown,
   isHolder,
   isTrigger,
   parseUnitName,
-  predecessorsOf,
+  dataPredecessorsOf,
   rescheduleDelayMs,
 } from '@muster/core';
 import type {
@@ -133,7 +133,7 @@ export function assignmentVerdicts(
 ): MachineVerdict[] {
   const change = changes.get(name) ?? null;
   // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
-  const isRenamed = predecessorsOf(snapshot, name).length > 0;
+  const isRenamed = dataPredecessorsOf(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
   const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
@@ -230,10 +230,10 @@ function notesOn(
   for (const { machine } of holders) {
     const failure = spec && failureNote(model, spec, machine);
     if (failure !== null) notes.push(failure);
-    const check = checkNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
+    const check = healthCheckNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
     if (check !== null) notes.push(`on ${machine}: ${check}`);
     const copy = snapshot.assignments.get(unit.name)?.get(machine);
-    const heldBack = copy && heldBackNote(changeOf(snapshot, unit.name), unit, copy);
+    const heldBack = copy && describeHaltedChange(rollingChangeOf(snapshot, unit.name), unit, copy);
     // The copies of a global unit share one note for each file.
     if (heldBack != null && !notes.includes(heldBack)) notes.push(heldBack);
     if (isTrigger(unit.name) && copy?.isPaused === true)
@@ -293,7 +293,8 @@ function failureNote(
   if (state === null || (state.problem === null && !isDown(state))) return null;
   if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
   const why =
-    state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
+    state.problem ??
+    formatUnitFailure(state.unit, state.result ?? state.subState, state.exit ?? null);
   const failed = `it has failed on ${machine} (${why})`;
   const { reschedule } = requirements;
   if (reschedule === null) return `${failed} and stays there: it has no Reschedule=on-failure`;

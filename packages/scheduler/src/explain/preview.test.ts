@@ -1,5 +1,5 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { Preview, Unit } from '@muster/core';
+import type { PlacementPreview, Unit } from '@muster/core';
 import { createExplainer } from './explainer.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 
@@ -8,7 +8,7 @@ function preview(
   cluster: Cluster,
   wanted: Record<string, string>,
   destroyed: readonly string[] = [],
-): Preview {
+): PlacementPreview {
   const files = new Map<string, string>();
   const units = Object.entries(wanted).map(([name, fleet]): Unit => {
     const file = parseUnitFile(`[Service]\nExecStart=/bin/true\n[X-Fleet]\n${fleet}\n`);
@@ -32,7 +32,7 @@ function preview(
 }
 
 /** unit → `machine verdict` for each machine that has or gets it; otherwise why it is on none. */
-const places = ({ units }: Preview): Record<string, string[]> =>
+const places = ({ units }: PlacementPreview): Record<string, string[]> =>
   Object.fromEntries(
     units.map(({ unit, status, reason, machines }) => {
       const own = machines.filter(({ verdict }) => verdict === 'holds' || verdict === 'takes');

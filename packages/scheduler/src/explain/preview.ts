@@ -7,9 +7,9 @@ import type {
   MachineVerdict,
   Placement,
   PlacementChange,
-  Preview,
-  RestartWay,
-  SideEffect,
+  PlacementPreview,
+  RestartStrategy,
+  PlacementSideEffect,
 } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
@@ -43,7 +43,7 @@ export function previewUnits(
   snapshot: ClusterSnapshot,
   request: PreviewRequest,
   cache: UnitSpecCache,
-): Preview {
+): PlacementPreview {
   const { destroyed, destroyedLater = [] } = request;
   const names = new Set([
     ...request.units.map(({ name }) => name),
@@ -189,12 +189,12 @@ function sideEffects(
   before: SettledCluster,
   after: SettledCluster,
   requested: ReadonlySet<string>,
-): SideEffect[] {
+): PlacementSideEffect[] {
   const names = new Set([
     ...before.snapshot.assignments.keys(),
     ...after.snapshot.assignments.keys(),
   ]);
-  const effects: SideEffect[] = [];
+  const effects: PlacementSideEffect[] = [];
   for (const name of names) {
     if (requested.has(name)) continue;
     const was = placesOf(before, name);
@@ -230,8 +230,8 @@ function simulateRollingMoves(
   model: Model,
   before: ClusterSnapshot,
   names: readonly string[],
-): { readonly moved: ClusterSnapshot | null; readonly ways: ReadonlyMap<string, RestartWay> } {
-  const ways = new Map<string, RestartWay>();
+): { readonly moved: ClusterSnapshot | null; readonly ways: ReadonlyMap<string, RestartStrategy> } {
+  const ways = new Map<string, RestartStrategy>();
   const moved = new Map<string, ReadonlyMap<string, Assignment>>();
   for (const name of names.toSorted()) {
     const unit = model.specs.get(name);

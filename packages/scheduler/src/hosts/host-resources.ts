@@ -1,6 +1,6 @@
 import {
   allocatableOf,
-  amountOn,
+  amountOnMachine,
   capacityOf,
   describePort,
   formatBytes,
@@ -9,14 +9,14 @@ import {
   resourceKinds,
 } from '@muster/core';
 import type {
-  Amounts,
+  ResourceAmounts,
   Capacity,
-  Need,
+  ResourceNeed,
   PortClaim,
-  Refusal,
+  PlacementRefusal,
   Requirements,
   ResourceKind,
-  Resources,
+  UnitResources,
 } from '@muster/core';
 
 /** The part of a unit that resource accounting needs. */
@@ -38,9 +38,9 @@ type Reason = 'placed' | 'terminating' | 'assigned' | 'running';
 /** The resources of one machine and the units that use them. Planning mutates this. */
 export interface HostResources {
   /** The machine's full capacity, to which percentages refer. Infinity if unknown. */
-  readonly total: Amounts;
+  readonly total: ResourceAmounts;
   /** What all units together may use. Infinity if there is no limit. */
-  readonly allocatable: Amounts;
+  readonly allocatable: ResourceAmounts;
   /** The CPUs that are online. Null if unknown, in which case every CPU is assumed to exist. */
   readonly cpus: { readonly numbers: ReadonlySet<number>; readonly list: string } | null;
   readonly allocated: Record<ResourceKind, number>;
@@ -55,11 +55,11 @@ export interface HostResources {
 /** The resources that one unit uses on one machine. */
 interface Allocation {
   readonly unit: string;
-  readonly reasons: ReadonlyMap<Reason, Resources>;
-  readonly amounts: Amounts;
+  readonly reasons: ReadonlyMap<Reason, UnitResources>;
+  readonly amounts: ResourceAmounts;
 }
 
-const none: Amounts = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
+const none: ResourceAmounts = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
 
 export function createHostResources(capacity: Capacity): HostResources {
   const { cpuList } = capacity;
@@ -100,11 +100,11 @@ export function deallocate(hostResources: HostResources, reason: Reason, name: s
   allocate(hostResources, reason, { name, requirements: { resources: null } });
 }
 
-function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']): Amounts {
+function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']): ResourceAmounts {
   const amounts = { ...none };
   for (const { needs } of reasons.values()) {
     for (const need of needs) {
-      amounts[need.kind] = Math.max(amounts[need.kind], amountOn(hostResources.total, need));
+      amounts[need.kind] = Math.max(amounts[need.kind], amountOnMachine(hostResources.total, need));
     }
   }
   return amounts;
@@ -149,10 +149,10 @@ export function resourceShortage(
   hostResources: HostResources,
   { name, requirements: { resources } }: ResourceConsumer,
   without: ReadonlySet<string> = noUnits,
-): Refusal | null {
+): PlacementRefusal | null {
   if (resources === null) return null;
   for (const need of resources.needs) {
-    const wanted = amountOn(hostResources.total, need);
+    const wanted = amountOnMachine(hostResources.total, need);
     const free = freeFor(hostResources, need.kind, name, without);
     if (wanted > free) return describeShortage(hostResources, { need, wanted, free });
   }
@@ -176,10 +176,10 @@ function freeFor(
  * A quick check for a unit that has no allocation on the machine yet. True stays valid until
  * resources are freed. After false, `resourceShortage` and `findPortConflict` have to decide.
  */
-export function lacksResources(hostResources: HostResources, resources: Resources): boolean {
+export function lacksResources(hostResources: HostResources, resources: UnitResources): boolean {
   const { total, allocatable, allocated } = hostResources;
   for (const need of resources.needs) {
-    if (amountOn(total, need) > allocatable[need.kind] - allocated[need.kind]) return true;
+    if (amountOnMachine(total, need) > allocatable[need.kind] - allocated[need.kind]) return true;
   }
   if (firstMissingCpu(hostResources, resources) !== undefined) return true;
   return resources.ports.some((claim) => isPortTaken(hostResources, claim, resources.starts));
@@ -205,8 +205,8 @@ function isPortTaken(
 
 function describeShortage(
   { allocatable }: HostResources,
-  { need, wanted, free }: { need: Need; wanted: number; free: number },
-): Refusal {
+  { need, wanted, free }: { need: ResourceNeed; wanted: number; free: number },
+): PlacementRefusal {
   const { kind, option } = need;
   const show = (amount: number, round: 'up' | 'down'): string => {
     if (kind === 'cpu') return String(amount / 1000);
@@ -219,7 +219,10 @@ function describeShortage(
   return { reason: `${wants} ${show(Math.max(0, free), 'down')} of ${all} left`, scarce: option };
 }
 
-function missingCpu(hostResources: HostResources, resources: Resources): Refusal | null {
+function missingCpu(
+  hostResources: HostResources,
+  resources: UnitResources,
+): PlacementRefusal | null {
   const missing = firstMissingCpu(hostResources, resources);
   if (missing === undefined) return null;
   const option = resources.allowedCpus?.option ?? '';
@@ -227,7 +230,10 @@ function missingCpu(hostResources: HostResources, resources: Resources): Refusal
   return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
 }
 
-function firstMissingCpu({ cpus }: HostResources, { allowedCpus }: Resources): number | undefined {
+function firstMissingCpu(
+  { cpus }: HostResources,
+  { allowedCpus }: UnitResources,
+): number | undefined {
   if (cpus === null || allowedCpus === null) return undefined;
   return allowedCpus.numbers.find((cpu) => !cpus.numbers.has(cpu));
 }
@@ -266,7 +272,7 @@ export function findPortConflict(
   return null;
 }
 
-export function hasPort(resources: Resources | null, claim: PortClaim): boolean {
+export function hasPort(resources: UnitResources | null, claim: PortClaim): boolean {
   return resources?.ports.some((port) => portsConflict(claim, port)) === true;
 }
 

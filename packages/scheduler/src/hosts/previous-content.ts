@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { parseIfValid, parseRequirements } from '@muster/core';
+import { tryParseUnitFile, parseRequirements } from '@muster/core';
 import { allocate, deallocate } from './host-resources.ts';
 import type { HostResources, ResourceConsumer } from './host-resources.ts';
 
@@ -15,7 +15,7 @@ export function readResourceConsumer(
   if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text)) {
     return text === undefined ? null : { name, requirements: { resources: null } };
   }
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   return file && { name, requirements: parseRequirements(file, name).requirements };
 }
 

@@ -5,7 +5,7 @@ import {
   isDown,
   isHolder,
   isServing,
-  isWrong,
+  isFailureCondition,
   outcomeOf,
   parseUnitName,
   waitsForTurn,
@@ -15,11 +15,11 @@ import type {
   CheckState,
   ClusterSnapshot,
   Condition,
-  Outcome,
+  ChangeOutcome,
   Unit,
   UnitState,
 } from '@muster/core';
-import { getsRequests, hasLapsed } from '@muster/core/routes';
+import { receivesProxyRequests, hasBecomeUnhealthy } from '@muster/core/routes';
 import type { UnitSpec } from './unit-spec.ts';
 import type { Host } from './host.ts';
 
@@ -106,7 +106,7 @@ export function healthStatusOn(
   return check === undefined || check.isAdvisory === true || !isActive(state) ? null : check.status;
 }
 
-function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {
+function outcomeOn(model: WithSpecs, name: string, machine: string): ChangeOutcome {
   const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'open';
@@ -123,7 +123,7 @@ export function hasReachedDesiredState(model: WithSpecs, name: string, machine: 
 export function hasFailedOn(model: WithSpecs, name: string, machine: string): boolean {
   const condition = conditionOn(model, name, machine);
   // An unhealthy copy is left to `outcomeOf`, which knows when a failing check is final.
-  if (condition !== 'unhealthy' && isWrong(condition)) return true;
+  if (condition !== 'unhealthy' && isFailureCondition(condition)) return true;
   return outcomeOn(model, name, machine) === 'failed';
 }
 
@@ -167,8 +167,8 @@ export function isRunning(model: WithSnapshot, name: string, machine: string): b
  */
 export function servesWhileUnhealthy(model: WithSnapshot, unit: string, machine: string): boolean {
   const state = reportedState(model, unit, machine);
-  if (state === null || !hasLapsed(state) || !keepsRunning(model, state)) return false;
-  return getsRequests(model.snapshot.addresses, { unit, machine });
+  if (state === null || !hasBecomeUnhealthy(state) || !keepsRunning(model, state)) return false;
+  return receivesProxyRequests(model.snapshot.addresses, { unit, machine });
 }
 
 /** Whether the copy serves clients, so that stopping it would affect them. */

@@ -1,6 +1,6 @@
 import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
-import { isHeld, keptCopies } from '@muster/core/recovery';
+import { isRestorePending, keptCopies } from '@muster/core/recovery';
 import { UnusedTrees } from '../files/unused-trees.ts';
 
 interface GarbageCollectorOptions {
@@ -87,7 +87,7 @@ export class GarbageCollector {
   async #sweep(): Promise<void> {
     const { view, leadership, clock, log } = this.#options;
     const snapshot = view.snapshot();
-    if (snapshot.corrupt.length > 0 || isHeld(snapshot.restore)) return;
+    if (snapshot.corrupt.length > 0 || isRestorePending(snapshot.restore)) return;
     const now = clock.monotonic();
     this.#unused = unusedFiles(snapshot, this.#unused, now);
     const due = [...this.#unused].filter(([, { since }]) => now - since >= unusedMs);

@@ -1,4 +1,4 @@
-import type { Log, Refusal } from '@muster/core';
+import type { Log, PlacementRefusal } from '@muster/core';
 import type { UnplacedUnit } from '../placement/plan.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 
@@ -11,7 +11,7 @@ function reported() {
   const silent = (): void => {};
   const log: Log = { debug: silent, info: silent, warn: write, error: silent };
   const report = new PlanProblemLog(log);
-  const logReasons = (...refusals: Refusal[]): void => {
+  const logReasons = (...refusals: PlacementRefusal[]): void => {
     const machines = refusals.map((refusal, i) => ({ machine: `m${i}`, ...refusal }));
     const unplaced = [{ unit: 'a.service', reason: 'no machine can take it', machines }];
     report.log({ unplaced, cycles: [], exhausted: [] });
@@ -19,7 +19,7 @@ function reported() {
   return { lines, report, logReasons };
 }
 
-const lacks = (left: string, wanted = '4G'): Refusal => ({
+const lacks = (left: string, wanted = '4G'): PlacementRefusal => ({
   reason: `MemoryMax=${wanted} wants ${wanted} of memory, the machine has ${left} of 8G left`,
   scarce: `MemoryMax=${wanted}`,
 });

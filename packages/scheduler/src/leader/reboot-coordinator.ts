@@ -1,5 +1,5 @@
 import { windowState } from '@muster/core';
-import type { ClusterSnapshot, EtcdMember, TaskChange } from '@muster/core';
+import type { ClusterSnapshot, EtcdMember, RebootTaskChange } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
@@ -107,7 +107,7 @@ function firstStep(decided: readonly Decided[]): Decided | undefined {
   return first?.next === undefined ? undefined : first;
 }
 
-function changeOf(snapshot: ClusterSnapshot, step: Decided): TaskChange {
+function changeOf(snapshot: ClusterSnapshot, step: Decided): RebootTaskChange {
   const { id, task, next } = step;
   const stored = snapshot.maintenance.get(id);
   const { cordon, modRevision = 0 } = stored ?? {};

@@ -1,4 +1,4 @@
-import { previewAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { storedRoutes } from '../addresses/address-routes.ts';
 import { planAddressChange } from '../addresses/listed-copies.ts';
@@ -86,7 +86,7 @@ export class RestoreController {
     if (writes.length > 0) return undefined;
     // The operator has confirmed that these machines are off, so record them as accepted losses.
     const lost = [...absent].filter((id) => !snapshot.losses.has(id));
-    const late = previewAcceptance(snapshot).missing;
+    const late = previewRestoreAcceptance(snapshot).missing;
     await writeAddresses(this.#context, addresses);
     const origin = restore.acceptedBy ?? { by: 'musterctl accept' };
     const losses = lost.map((machine) => ({ machine, isForgotten: false, origin }));

@@ -1,4 +1,4 @@
-import { forgetFacts, isRolledOut } from '@muster/core';
+import { clearUnitFactsCache, isRolledOut } from '@muster/core';
 import type { ClusterSnapshot, RolloutStep } from '@muster/core';
 import { nextRolloutStep } from '../rollouts/next-step.ts';
 import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
@@ -65,7 +65,7 @@ export class RolloutController {
       if (project === undefined || isRolledOut(project)) {
         this.#arrivals.delete(name);
         this.#resting.delete(name);
-        forgetFacts(snapshot);
+        clearUnitFactsCache(snapshot);
         return Infinity;
       }
       const now = clock.monotonic();

@@ -1,27 +1,27 @@
 import type {
-  Campaign,
+  LeaderCampaign,
   Clock,
   ClusterView,
   CommitResult,
-  EtcdMembers,
+  EtcdMemberProber,
   Leadership,
   Log,
   MachineLeases,
-  PassEnd,
+  ReconcilePassResult,
   StoreConnectivity,
 } from '@muster/core';
 import type { KeeperOptions } from '../files/keeper-controller.ts';
 import type { PlanCounts } from './plan-counts.ts';
 
 export interface SchedulerOptions extends KeeperOptions {
-  readonly campaign: Campaign;
+  readonly campaign: LeaderCampaign;
   /** Opens a view of the cluster. The scheduler closes it when its leadership ends. */
   readonly openView: () => Promise<ClusterView>;
   readonly contact: StoreConnectivity;
   /** When a machine has vanished, overdue leases show which others are about to vanish too. */
   readonly leases: MachineLeases;
   /** Probes the members of etcd. Without it, no machine that runs a member is rebooted. */
-  readonly members?: EtcdMembers;
+  readonly members?: EtcdMemberProber;
   readonly clock: Clock;
   readonly log: Log;
   /** The TTL of machine leases. See `FailureDetectorOptions.machineTtlMs`. */
@@ -54,7 +54,7 @@ export interface TermContext extends SchedulerOptions {
 
 /** Receives what the scheduler does, for metrics. Must not throw. */
 export interface SchedulerObserver {
-  readonly passed: (pass: PassEnd) => void;
+  readonly passed: (pass: ReconcilePassResult) => void;
   /** Is called when this daemon wins or loses the leadership. */
   readonly leads: (isLeading: boolean) => void;
   readonly planned: (counts: PlanCounts) => void;

@@ -1,6 +1,6 @@
 import { maxMoves, ReconcileLoop } from '@muster/core';
-import type { AddressChange, Loss, PlacementChange, Revision } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import type { AddressChange, MachineLoss, PlacementChange, Revision } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
 import { KeeperController } from '../files/keeper-controller.ts';
 import type { KeeperListPlan } from '../files/keeper-controller.ts';
 import { RouteHostController } from '../routes/route-host-controller.ts';
@@ -70,7 +70,7 @@ interface Decisions {
   readonly timers: TimerRecordWrites;
   readonly releases: KeptCopyReleasePlan;
   readonly brake: ReturnType<typeof nextBrakeRecord>;
-  readonly endedLosses: readonly Loss[];
+  readonly endedLosses: readonly MachineLoss[];
   readonly rebalance: RebalanceStep;
   readonly moves: MoveRecordWrites;
   /** The revisions of the snapshot and of its records, which the writes compare. */
@@ -161,7 +161,7 @@ export class Term {
     this.#pace.begin();
     await this.#readYourWrites.catchUp(signal);
     if (signal.aborted) return;
-    if (isHeld(view.snapshot().restore))
+    if (isRestorePending(view.snapshot().restore))
       return this.#wakeTimer.set(await this.#restores.hold(read()));
     await endCredentialTrials(context, read);
     const rolloutsAt = await this.#rollouts.advance();

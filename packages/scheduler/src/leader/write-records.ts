@@ -1,9 +1,9 @@
-import { changeOf, StoreFullError } from '@muster/core';
+import { rollingChangeOf, StoreFullError } from '@muster/core';
 import type {
   AddressChange,
   ChangeWrite,
   ClusterSnapshot,
-  Loss,
+  MachineLoss,
   PlacementChange,
   Revision,
 } from '@muster/core';
@@ -54,7 +54,7 @@ export function guardByRollingChanges(
 ): readonly PlacementChange[] {
   if (snapshot.changes.size === 0) return changes;
   return changes.map((change) => {
-    const record = change.assign.length === 0 ? null : changeOf(snapshot, change.unit);
+    const record = change.assign.length === 0 ? null : rollingChangeOf(snapshot, change.unit);
     if (record === null) return change;
     return { ...change, whileChange: { name: record.name, modRevision: record.modRevision } };
   });
@@ -112,7 +112,7 @@ export async function writeBrakeAndLosses(
   {
     brake: record,
     endedLosses,
-  }: { brake: ReturnType<typeof nextBrakeRecord>; endedLosses: readonly Loss[] },
+  }: { brake: ReturnType<typeof nextBrakeRecord>; endedLosses: readonly MachineLoss[] },
   recordRevision: Revision,
 ): Promise<void> {
   if (record !== null) {

@@ -1,4 +1,4 @@
-import type { Loss } from '@muster/core';
+import type { MachineLoss } from '@muster/core';
 import {
   decideBrake,
   delayBrakeRelease,
@@ -186,7 +186,7 @@ describe('the record of the brake', () => {
     if (found === undefined) throw new Error(`there is no ${id}`);
     return found;
   };
-  const lossOf = (machine: string): Loss => {
+  const lossOf = (machine: string): MachineLoss => {
     return { machine, isForgotten: false, origin: { by: 'root@x' }, modRevision: 3 };
   };
   const held = { isOn: true, machines: ['m1', 'm2', 'm3'] };

@@ -1,5 +1,5 @@
 import { isHolder } from '@muster/core';
-import type { Brake, ClusterSnapshot, LeaseAge, Loss } from '@muster/core';
+import type { Brake, ClusterSnapshot, LeaseAge, MachineLoss } from '@muster/core';
 import type { AbsenceTimes } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 
@@ -170,7 +170,11 @@ function releaseReason(
 }
 
 /** Returns the obsolete loss records: their machine is back, or has no assignments any more. */
-export function obsoleteLossRecords({ snapshot, unreadableMachines, assigned }: Model): Loss[] {
+export function obsoleteLossRecords({
+  snapshot,
+  unreadableMachines,
+  assigned,
+}: Model): MachineLoss[] {
   const { losses, machines } = snapshot;
   return [...losses.values()].filter(
     ({ machine: id }) => machines.has(id) || (!unreadableMachines.has(id) && !assigned.has(id)),

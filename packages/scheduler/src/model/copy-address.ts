@@ -1,6 +1,6 @@
-import { isDown, isServing, reachablePorts, storedFacts } from '@muster/core';
+import { isDown, isServing, reachablePorts, unitFactsIn } from '@muster/core';
 import type { Address, Assignment, ClusterSnapshot, UnitState } from '@muster/core';
-import { autoPort, hasLapsed, routeKey } from '@muster/core/routes';
+import { autoPort, hasBecomeUnhealthy, routeKey } from '@muster/core/routes';
 import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { assignedSpecOn } from './rolling-units.ts';
@@ -26,7 +26,7 @@ export function addressOf(
   const isStopping = isLeaving === true || present.isShuttingDown === true;
   const { address: ip, hostname } = present;
   const stored = model.snapshot.addresses.get(unit)?.get(machine);
-  const isUnchecked = state?.check?.isOutdated === true || hasLapsed(state);
+  const isUnchecked = state?.check?.isOutdated === true || hasBecomeUnhealthy(state);
   const checked = stored !== undefined && isUnchecked ? withPortsOf(stored, offer) : offer;
   return { unit, machine, ip, hostname, ...reachabilityOf(checked, state, isStopping) };
 }
@@ -50,7 +50,7 @@ function runningOffer(
   assigned: Offer | undefined,
 ): Offer | undefined {
   const stored = snapshot.addresses.get(unit)?.get(machine);
-  const facts = storedFacts(snapshot, unit, hash);
+  const facts = unitFactsIn(snapshot, unit, hash);
   const isExact = [assigned, stored].some(
     (offer) => offer !== undefined && (offer.routes !== undefined || needsPort(offer)),
   );
@@ -81,7 +81,7 @@ export function reachabilityOf(
     ? offer.ports.map(resolve).filter(({ port }) => port !== autoPort)
     : offer.ports;
   if (offer.routes === undefined) return { ports, isUp };
-  const isFailing = isOpen && !isUp && hasLapsed(state);
+  const isFailing = isOpen && !isUp && hasBecomeUnhealthy(state);
   return { ports, isUp, routes: offer.routes.map(resolve), ...(isFailing && { isFailing }) };
 }
 

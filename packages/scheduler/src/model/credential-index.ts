@@ -1,4 +1,4 @@
-import { isHolder, restartRevisionFor } from '@muster/core';
+import { isHolder, credentialRestartRevision } from '@muster/core';
 import type { Assignment, ClusterSnapshot, NamedCredential, Revision } from '@muster/core';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -58,7 +58,7 @@ function namedBy({ specs, pending }: Contents, { unit, hash }: Copy): readonly N
 export function newerCredentials(contents: Contents, copy: Assignment): string[] {
   const { credentials } = contents.snapshot;
   return namedBy(contents, copy).flatMap(({ name, isImported }) =>
-    restartRevisionFor(credentials.get(name), isImported) > (copy.credentialRevision ?? 0)
+    credentialRestartRevision(credentials.get(name), isImported) > (copy.credentialRevision ?? 0)
       ? name
       : [],
   );
@@ -68,7 +68,7 @@ export function newerCredentials(contents: Contents, copy: Assignment): string[]
 export function latestCredentialRevision(contents: Contents, copy: Copy): Revision {
   const { credentials } = contents.snapshot;
   return namedBy(contents, copy).reduce((latest, { name, isImported }) => {
-    return Math.max(latest, restartRevisionFor(credentials.get(name), isImported));
+    return Math.max(latest, credentialRestartRevision(credentials.get(name), isImported));
   }, 0);
 }
 

@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import { metadataValue } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -10,7 +10,7 @@ import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
-type Mismatches = readonly (Refusal & { readonly machine: string })[];
+type Mismatches = readonly (PlacementRefusal & { readonly machine: string })[];
 
 /** The caches are cleared at this size. An entry may cost a byte for each machine. */
 const maxKinds = 1024;

@@ -1,7 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isHolder } from '@muster/core';
 import type { Assignment, ClusterSnapshot } from '@muster/core';
-import { isReleased, keptDifference, lastLaunched, orderedAt } from '@muster/core/recovery';
+import {
+  isKeptCopyReleased,
+  keptCopyDifference,
+  lastLaunchedKeptCopy,
+  revisionRequestedAt,
+} from '@muster/core/recovery';
 import type { KeptCopy } from '@muster/core/recovery';
 
 /**
@@ -9,8 +14,8 @@ import type { KeptCopy } from '@muster/core/recovery';
  * cluster's record. Null otherwise, and also if another present machine holds the unit.
  */
 export function keptSinceRestoreReason(snapshot: ClusterSnapshot, name: string): string | null {
-  const copy = lastLaunched(snapshot, name);
-  if (copy === null || keptDifference(snapshot, copy) === null) return null;
+  const copy = lastLaunchedKeptCopy(snapshot, name);
+  if (copy === null || keptCopyDifference(snapshot, copy) === null) return null;
   if (isKeptCopyOverruled(snapshot, copy) || holderElsewhere(snapshot, copy) !== undefined)
     return null;
   return `it is kept on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
@@ -18,7 +23,7 @@ export function keptSinceRestoreReason(snapshot: ClusterSnapshot, name: string):
 
 /** Whether a user has changed or released the unit since the restore, so that its record wins. */
 export function isKeptCopyOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
-  if (isReleased(snapshot, copy)) return true;
+  if (isKeptCopyReleased(snapshot, copy)) return true;
   const unit = snapshot.units.get(copy.unit);
   // The end of the hold withdrew the assignments of units destroyed before the backup.
   if (unit === undefined) return snapshot.assignments.get(copy.unit)?.has(copy.machine) === true;
@@ -28,7 +33,7 @@ export function isKeptCopyOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): 
   const { name = '', revision: number = 0 } = unit.project ?? {};
   const revision = snapshot.projectRevisions.get(name)?.get(number);
   const isOfRollout = revision !== undefined && isDeepStrictEqual(revision.origin, unit.origin);
-  return !isOfRollout || orderedAt(snapshot, revision) > acceptedAt;
+  return !isOfRollout || revisionRequestedAt(snapshot, revision) > acceptedAt;
 }
 
 /** Returns the unit's holder assignment on a present machine other than that of the kept copy. */

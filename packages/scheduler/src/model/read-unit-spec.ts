@@ -2,7 +2,7 @@ import type { ClusterSnapshot, Unit } from '@muster/core';
 import {
   compileGlob,
   lastOption,
-  mayEnd,
+  mayEndNormally,
   mayNameCredentials,
   messageOf,
   namedCredentials,
@@ -13,7 +13,7 @@ import {
   reachablePorts,
   templateOf,
 } from '@muster/core';
-import { readMark } from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement';
 import { machineRequirementsKey } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
@@ -75,7 +75,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
     // A template never runs, so it has no data and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);
     const named = !isTemplate && mayNameCredentials(text) ? namedCredentials(file, unit.name) : [];
-    const mark = readMark(text);
+    const mark = readConfinedMark(text);
     return {
       requirements: isTemplate ? { ...requirements, isSticky: false } : requirements,
       conflicts: requirements.conflicts.map(compileGlob),
@@ -85,7 +85,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
         requirements.resources === null
           ? null
           : `${machineKey} ${JSON.stringify(requirements.resources)}`,
-      endsWhenDone: mayEnd(file),
+      endsWhenDone: mayEndNormally(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
       ...(ports.length === 0 && requirements.routes === undefined ? {} : { ports }),
       ...(named.length === 0 ? {} : { credentials: named }),

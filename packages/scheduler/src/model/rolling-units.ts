@@ -1,10 +1,10 @@
 import {
-  failureOfNewFile,
-  fileWithoutCopy,
-  holdingFailure,
+  failureBlockingNewFile,
+  fileForUnplacedUnit,
+  blockingFailure,
   isHolder,
   needsRestart,
-  parseIfValid,
+  tryParseUnitFile,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
@@ -19,8 +19,8 @@ import { readUnitSpec } from './read-unit-spec.ts';
 export function withAssignedFile(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
-  if (copies.length === 0 && failureOfNewFile(records, unit) !== null)
-    return { ...unit, hash: fileWithoutCopy(records, unit) };
+  if (copies.length === 0 && failureBlockingNewFile(records, unit) !== null)
+    return { ...unit, hash: fileForUnplacedUnit(records, unit) };
   const old =
     copies.length === 0
       ? records.placements.get(unit.name)?.hash
@@ -73,7 +73,7 @@ export function pendingSpecForMove(
   const [next, unit] = [pending.get(name), snapshot.units.get(name)];
   if (next === undefined || unit === undefined) return undefined;
   const isSuperseded = [...snapshot.projects.values()].some((p) => p.unwritten.includes(name));
-  return isSuperseded || holdingFailure(snapshot, unit) !== null ? undefined : next;
+  return isSuperseded || blockingFailure(snapshot, unit) !== null ? undefined : next;
 }
 
 /** Returns the spec of the file that is assigned to this machine, which may be an older one. */
@@ -92,6 +92,6 @@ export function assignedSpecOn(
 }
 
 export function fileChangeNeedsRestart(before: string, after: string): boolean {
-  const [older, newer] = [parseIfValid(before), parseIfValid(after)];
+  const [older, newer] = [tryParseUnitFile(before), tryParseUnitFile(after)];
   return older === null || newer === null || needsRestart(older, newer);
 }

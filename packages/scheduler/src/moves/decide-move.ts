@@ -1,6 +1,6 @@
 import { activityOf, isActive, isHolder, summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
-import { downloadPhrase } from '@muster/core/files';
+import { describeDownload } from '@muster/core/files';
 import { evictionReason, rejectionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
@@ -227,7 +227,7 @@ function moveStatusOf(
   }
   if (holder.isPaused === true) return { type: 'down' };
   const state = reportedState(model, name, host.id);
-  const download = downloadPhrase(state);
+  const download = describeDownload(state);
   if (state !== null && download !== null) {
     if (activityOf(state) === 'stopped') return { type: 'down' };
     return { type: 'waits', reason: `${name} is ${download}` };

@@ -1,6 +1,6 @@
 import {
   activityOf,
-  countersFor,
+  restartCountersFor,
   isActive,
   isDown,
   isHolder,
@@ -279,7 +279,7 @@ function hasToRestart({ snapshot }: Model, name: string, machine: string): boole
   if (unit === undefined || stored === undefined || !isHolder(stored)) return false;
   if (stored.incarnation !== unit.createRevision) return true;
   if (waitsForTurn(unit, stored)) return false;
-  return stored.hash !== unit.hash || stored.restarts < countersFor(unit, machine).restarts;
+  return stored.hash !== unit.hash || stored.restarts < restartCountersFor(unit, machine).restarts;
 }
 
 /** Whether the copy runs or is down for a good reason, and its machine is not about to reboot. */

@@ -1,10 +1,10 @@
 import {
-  changeOf,
-  failedChangePhrase,
+  rollingChangeOf,
+  describeFailedOutcome,
   isActive,
   isHolder,
   movesUnderWay,
-  readPeer,
+  parseMachineOf,
 } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DisruptionBudget } from './disruption-budget.ts';
@@ -122,7 +122,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
 function failurePhrase(model: Model, unit: string, machine: string): string {
   const state = reportedState(model, unit, machine);
   const isUnhealthy = state !== null && healthStatusOn(model, unit, machine) === 'failing';
-  const why = isUnhealthy ? `: ${failedChangePhrase(state)}` : '';
+  const why = isUnhealthy ? `: ${describeFailedOutcome(state)}` : '';
   return `${unit} ${failureVerb(model, unit, machine)} on ${machine}${why}`;
 }
 
@@ -193,7 +193,7 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
 
 /** A stored failure counts even if systemd has started the copy again. */
 function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
-  const failures = changeOf(snapshot, unit)?.failures ?? [];
+  const failures = rollingChangeOf(snapshot, unit)?.failures ?? [];
   return failures.some(
     (each) =>
       each.unit === unit &&
@@ -301,7 +301,7 @@ function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]
   const peersOf = (unit: string): readonly string[] =>
     model.specs.get(unit)?.requirements.machineOf ?? [];
   if (peersOf(name).length === 0) return false;
-  const named = group.flatMap(peersOf).filter((peer) => readPeer(peer).type === 'name');
+  const named = group.flatMap(peersOf).filter((peer) => parseMachineOf(peer).type === 'name');
   return [...group, ...named].some((unit) => !isWanted(model, unit));
 }
 

@@ -1,4 +1,4 @@
-import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
+import type { MaintenanceTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
@@ -232,7 +232,7 @@ class Mover {
   }
 
   /** Starts moves off a machine. Returns false if nothing is left there that could move. */
-  #hasMore(machine: string, task: MachineTask): boolean {
+  #hasMore(machine: string, task: MaintenanceTask): boolean {
     const host = this.#model.hosts.get(machine);
     // The machine is absent or has no agent, so nothing can be stopped there now.
     if (!isSchedulable(host)) return true;

@@ -1,12 +1,12 @@
 import { compileGlob, metadataValue, templateOf } from '@muster/core';
-import type { Glob, Spread } from '@muster/core';
+import type { Glob, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
 import type { Model } from '../model/model.ts';
 import type { HostScore } from '../selection/score.ts';
 
-/** An `AvoidUnits=` or `Spread=` preference that several units have in common. */
+/** An `AvoidUnits=` or `SpreadPreference=` preference that several units have in common. */
 interface PreferenceTerm {
   readonly field: 'avoidedUnits' | 'spread';
   /** The metadata key whose value defines "nearby". Null means on the same machine. */
@@ -121,7 +121,7 @@ export class ReversePreferences {
 }
 
 /** Returns the patterns or the template of the units to spread with, or null if there are none. */
-function spreadWith(name: string, { units }: Spread): readonly string[] | string | null {
+function spreadWith(name: string, { units }: SpreadPreference): readonly string[] | string | null {
   return units.length > 0 ? units : templateOf(name);
 }
 

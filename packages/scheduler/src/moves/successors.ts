@@ -1,4 +1,4 @@
-import { olderMachines, predecessorsOf } from '@muster/core';
+import { machinesTooOldFor, dataPredecessorsOf } from '@muster/core';
 import type { PlannedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import {
@@ -62,7 +62,7 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
  */
 export function prepareRenamedUnit({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;
-  const predecessors = predecessorsOf(snapshot, name);
+  const predecessors = dataPredecessorsOf(snapshot, name);
   if (predecessors.length === 0) return;
   const to = snapshot.homes.get(name)?.machine;
   const latest = pending.get(name) ?? specs.get(name);
@@ -78,7 +78,8 @@ export function prepareRenamedUnit({ model, successors, renewing }: PlanState, n
 /** Lists the units that still have to stop on the host, except renamed units that wait there. */
 export function stoppingUnits(model: Model, { id, terminating }: Host): string[] {
   return [...terminating.keys()].filter(
-    (name) => !isSuccessor(model, name, id) || predecessorsOf(model.snapshot, name).length === 0,
+    (name) =>
+      !isSuccessor(model, name, id) || dataPredecessorsOf(model.snapshot, name).length === 0,
   );
 }
 
@@ -99,7 +100,7 @@ function isWorthWaiting(model: Model, { units, from, to }: StartedMove): boolean
   if (model.snapshot.maintenance.get(from)?.task?.isForced === true) return false;
   return (
     units.some((name) => isRunning(model, name, from)) &&
-    olderMachines(model.snapshot, 'successors').length === 0
+    machinesTooOldFor(model.snapshot, 'successors').length === 0
   );
 }
 

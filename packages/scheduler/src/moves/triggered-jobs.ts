@@ -5,7 +5,7 @@ import {
   isTrigger,
   knowsFeature,
   parseUnitName,
-  storedFacts,
+  unitFactsIn,
 } from '@muster/core';
 import type { Assignment, UnitFacts } from '@muster/core';
 import { reportedState, upToDateState } from '../hosts/unit-status.ts';
@@ -133,5 +133,5 @@ function isLaunched({ snapshot }: Model, { unit }: Assignment): boolean {
 }
 
 function factsOf({ snapshot }: Model, { unit, hash }: Assignment): UnitFacts {
-  return storedFacts(snapshot, unit, hash);
+  return unitFactsIn(snapshot, unit, hash);
 }

@@ -1,11 +1,11 @@
 import {
-  changeOf,
-  countersFor,
-  failureOfNewFile,
-  heldFile,
+  rollingChangeOf,
+  restartCountersFor,
+  failureBlockingNewFile,
+  fileDuringHaltedChange,
   isTrigger,
-  predecessorsOf,
-  storedFacts,
+  dataPredecessorsOf,
+  unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
 import type {
@@ -67,7 +67,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
     )
     .map((next) => {
-      const { trees } = storedFacts(snapshot, name, next.hash);
+      const { trees } = unitFactsIn(snapshot, name, next.hash);
       return trees.length === 0 ? next : { ...next, hasTrees: true as const };
     });
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
@@ -173,14 +173,14 @@ interface PlacementContent {
 /** Returns the file that a unit without a machine comes back with. Undefined means the latest. */
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
-  if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
+  if (!isWanted(unit) && failureBlockingNewFile(model.snapshot, unit) === null) return undefined;
   const { snapshot } = model;
   const { hash } = withAssignedFile(unit, snapshot);
   if (hash !== unit.hash) return hash;
   // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
     snapshot.assignments.has(unit.name) || snapshot.placements.get(unit.name)?.hash === hash;
-  return hasRun && unit.rolling !== undefined && changeOf(snapshot, unit.name) !== null
+  return hasRun && unit.rolling !== undefined && rollingChangeOf(snapshot, unit.name) !== null
     ? hash
     : undefined;
 }
@@ -225,11 +225,11 @@ export function assignmentFor(
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
   // A renamed unit must never start beside the old unit: see `getsNoFile`.
   const isWaitingRename =
-    place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
+    place.role === 'successor' && dataPredecessorsOf(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
     : contentFor(model, unit, { place, stored, hasTurn }, spec?.hash);
-  const facts = hash === spec?.hash ? spec : storedFacts(model.snapshot, unit.name, hash);
+  const facts = hash === spec?.hash ? spec : unitFactsIn(model.snapshot, unit.name, hash);
   const isBound = isKept
     ? stored.onPartition === 'stop'
     : isWaitingRename || facts.requirements.onPartition === 'stop';
@@ -278,10 +278,10 @@ function contentFor(
   { place: { machine }, stored, hasTurn }: Place,
   present = unit.hash,
 ): Pick<Assignment, 'hash' | 'restarts'> & { readonly starts: number } {
-  const counters = countersFor(unit, machine);
+  const counters = restartCountersFor(unit, machine);
   const { rolling, desiredState } = unit;
   if (rolling === undefined) return { hash: unit.hash, ...counters };
-  const failure = failureOfNewFile(snapshot, unit);
+  const failure = failureBlockingNewFile(snapshot, unit);
   const isDue = hasTurn === true || desiredState !== 'launched';
   if (failure === null && isDue) return { hash: unit.hash, ...counters };
   const waits = stored !== undefined && waitsForTurn(unit, stored);
@@ -289,7 +289,10 @@ function contentFor(
     waits && rolling.isFileOnly !== true ? { ...counters, restarts: stored.restarts } : counters;
   if (failure === null) return { hash: stored?.hash ?? present, ...own };
   const isRestarted = own.restarts > (stored?.restarts ?? 0) || own.starts > (stored?.starts ?? 0);
-  return { hash: heldFile(snapshot, { unit, failure }, { stored, present, isRestarted }), ...own };
+  return {
+    hash: fileDuringHaltedChange(snapshot, { unit, failure }, { stored, present, isRestarted }),
+    ...own,
+  };
 }
 
 /** Compares all fields except `run` and `restartOf`, which are added later. */

@@ -1,5 +1,5 @@
 import { isDown } from '@muster/core';
-import type { Assignment, Refusal } from '@muster/core';
+import type { Assignment, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
@@ -179,7 +179,7 @@ function commonRefusals(plan: PlanState, unit: UnitSpec): UnplacedUnit['machines
   return model.index.resourceShortages(unit, max);
 }
 
-type Refuse = (host: Host) => Refusal | null;
+type Refuse = (host: Host) => PlacementRefusal | null;
 
 /** Computes `HostScore.existingCopy`. */
 function existingCopyScorer(
@@ -257,7 +257,7 @@ function chooseWithPreemption(
   { refuse, scorer }: { refuse: Refuse; scorer: HostScorer },
 ): Choice {
   const hosts = plan.model.schedulable.filter((host) => refuse(host) === null);
-  const preemptionRefusals = new Map<Host, Refusal>();
+  const preemptionRefusals = new Map<Host, PlacementRefusal>();
   for (const { host } of hosts.map(scorer.of).sort(compareScores)) {
     const availability = checkPreemption(plan, unit, host);
     if (availability.type !== 'refused') return { best: { host, availability }, refusals: [] };

@@ -1,8 +1,8 @@
 import {
   activityOf,
   conditionOf,
-  failureText,
-  hasCountersOf,
+  formatUnitFailure,
+  hasCurrentCounters,
   isActive,
   isDown,
   isServing,
@@ -105,7 +105,7 @@ function currentCopy(model: Model, name: string): Copy | null {
   if (unreadableUnits.has(name) || parseUnitName(name).isTemplate) return null;
   const [assignment, ...others] = [...byMachine.values()].filter(({ role }) => role === 'holder');
   if (assignment === undefined || others.length > 0) return null;
-  const isSameContent = assignment.hash === unit.hash && hasCountersOf(unit, assignment);
+  const isSameContent = assignment.hash === unit.hash && hasCurrentCounters(unit, assignment);
   const isCurrent =
     (isSameContent || waitsForTurn(unit, assignment)) &&
     assignment.incarnation === unit.createRevision &&
@@ -149,7 +149,8 @@ function failedMoveOf({
   const others = (failures?.machines ?? []).filter((each) => each !== machine);
   const machines = [...others, machine].slice(-maxMachines);
   const why =
-    state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
+    state.problem ??
+    formatUnitFailure(state.unit, state.result ?? state.subState, state.exit ?? null);
   const of = reschedule.limit === Infinity ? '' : ` of ${reschedule.limit}`;
   return {
     machine,

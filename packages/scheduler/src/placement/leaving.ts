@@ -1,6 +1,6 @@
-import { heirsOf, isDown } from '@muster/core';
+import { renamedUnitsOf, isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { lastLaunched } from '@muster/core/recovery';
+import { lastLaunchedKeptCopy } from '@muster/core/recovery';
 import { assignmentsOf, isMachineForgotten } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { upToDateState } from '../hosts/unit-status.ts';
@@ -23,7 +23,7 @@ export function mustAwaitStopReport(plan: PlanState, stored: Assignment): boolea
   const present = model.snapshot.machines.get(machine);
   const isRenamed =
     !model.snapshot.units.has(unit) &&
-    heirsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
+    renamedUnitsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
   // The renamed unit can run only on this machine, so it has to wait for it in any case.
   if (present === undefined && isRenamed) return !isMachineForgotten(plan, machine);
   if (present === undefined) return isBound && !isMachineCertainlyGone(plan, machine);
@@ -76,7 +76,7 @@ export function machinesStillStopping(
 ): string[] {
   const { snapshot } = plan.model;
   // Kept copies never stop by themselves, so only the one that was launched last counts.
-  const last = plan.model.kept.has(name) ? lastLaunched(snapshot, name) : null;
+  const last = plan.model.kept.has(name) ? lastLaunchedKeptCopy(snapshot, name) : null;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])].filter((machine) => {
     const isKept = snapshot.states.get(name)?.get(machine)?.kept !== undefined;
     if (isKept && last !== null && last.machine !== machine) return false;

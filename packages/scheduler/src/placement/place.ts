@@ -1,4 +1,4 @@
-import { predecessorsOf } from '@muster/core';
+import { dataPredecessorsOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { addUnit, markIncoming, removeUnit } from '../hosts/host.ts';
 import { findReplacerOnHost } from '../constraints/replaces.ts';
@@ -235,7 +235,7 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
 /** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
 function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
-  if (predecessorsOf(snapshot, unit.name).length === 0) return;
+  if (dataPredecessorsOf(snapshot, unit.name).length === 0) return;
   const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
 }

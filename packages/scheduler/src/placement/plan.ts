@@ -2,7 +2,7 @@ import type {
   ChangeWrite,
   PlacementChange,
   PlacementFailures,
-  Refusal,
+  PlacementRefusal,
   RequestedMove,
   StartedMove,
 } from '@muster/core';
@@ -20,7 +20,7 @@ export interface UnplacedUnit {
   readonly reason: string;
   /** Set if `reason` already mentions that the unit's machine is absent. */
   readonly namesAbsence?: true;
-  readonly machines: readonly (Refusal & { readonly machine: string })[];
+  readonly machines: readonly (PlacementRefusal & { readonly machine: string })[];
 }
 
 export interface PlanOptions {

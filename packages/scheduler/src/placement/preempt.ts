@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalBlaming } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
@@ -29,7 +29,8 @@ export type HostAvailability =
   | { readonly type: 'occupied'; readonly moves: readonly EvictionMove[] };
 
 /** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
-type PreemptionCheck = HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
+type PreemptionCheck =
+  HostAvailability | { readonly type: 'refused'; readonly refusal: PlacementRefusal };
 
 /** Checks preemption on a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
@@ -69,7 +70,7 @@ export function checkReplacedUnits(plan: PlanState, unit: UnitSpec, host: Host):
 }
 
 /** Lists the replaced units that are terminating on the host. Refuses if one may run for long. */
-function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refusal {
+function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | PlacementRefusal {
   const { replacements, snapshot, unreadableUnits } = plan.model;
   const ending = new Set<string>();
   for (const glob of unit.replaces) {

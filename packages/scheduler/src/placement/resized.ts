@@ -1,5 +1,5 @@
-import { amountOn } from '@muster/core';
-import type { Assignment, Resources } from '@muster/core';
+import { amountOnMachine } from '@muster/core';
+import type { Assignment, UnitResources } from '@muster/core';
 import { assignmentsOf, evict } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
@@ -53,7 +53,7 @@ function hasChanged({ model }: PlanState, name: string, stored: Assignment): boo
  */
 function newPortConflict(
   plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
+  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
 ): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
@@ -79,7 +79,7 @@ function newPortConflict(
  */
 function growthShortage(
   plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
+  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
 ): string | null {
   const younger = [...host.placed.values()]
     .filter((other) => isOlder(unit, other) && isChangedOn(plan, other.name, host))
@@ -92,17 +92,17 @@ function growthShortage(
  * @param without - units whose reservations do not count
  */
 export function shortageAfterGrowth(
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
+  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
   without: ReadonlySet<string>,
 ): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
   const previousAmount = (kind: string): number => {
     const need = before?.needs.find((each) => each.kind === kind);
-    return need === undefined ? 0 : amountOn(host.hostResources.total, need);
+    return need === undefined ? 0 : amountOnMachine(host.hostResources.total, need);
   };
   const needs = resources.needs.filter(
-    (need) => amountOn(host.hostResources.total, need) > previousAmount(need.kind),
+    (need) => amountOnMachine(host.hostResources.total, need) > previousAmount(need.kind),
   );
   const isSameCpus = resources.allowedCpus?.option === before?.allowedCpus?.option;
   const allowedCpus = isSameCpus ? null : resources.allowedCpus;
@@ -122,7 +122,7 @@ function isChangedOn(plan: PlanState, name: string, host: Host): boolean {
 function resourcesBefore(
   { model }: PlanState,
   { unit, hash }: Assignment,
-): Resources | null | undefined {
+): UnitResources | null | undefined {
   const user = readResourceConsumer(unit, model.snapshot.files.get(hash));
   return user === null ? undefined : user.requirements.resources;
 }

@@ -1,5 +1,5 @@
-import { isHolder, outcomeOf, runContentOf, storedFacts } from '@muster/core';
-import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
+import { isHolder, outcomeOf, jobRunContentHash, unitFactsIn } from '@muster/core';
+import type { Assignment, ClusterSnapshot, PlacementChange, JobRun, Unit } from '@muster/core';
 import { holderOf, upToDateState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 
@@ -23,7 +23,7 @@ export function decideJobRuns(
   const { snapshot } = plan.model;
   const record = snapshot.runs.get(name);
   const unit = snapshot.units.get(name);
-  const isOnce = unit !== undefined && storedFacts(snapshot, name, unit.hash).isOnce;
+  const isOnce = unit !== undefined && unitFactsIn(snapshot, name, unit.hash).isOnce;
   if (record === undefined && !isOnce && !all.some((next) => contentOf(snapshot, next) !== null))
     return { assignments: all };
   const known = (record?.runs ?? []).flatMap((run) => updated(plan, name, run, all) ?? []);
@@ -75,28 +75,28 @@ export function isSameJobRun(a: Assignment['run'], b: Assignment['run']): boolea
 }
 
 /** Adds the hash without the sandbox, so that the run is still found after the sandbox changes. */
-function withOwnContent(snapshot: ClusterSnapshot, run: Run, all: readonly Next[]): Run {
+function withOwnContent(snapshot: ClusterSnapshot, run: JobRun, all: readonly Next[]): JobRun {
   const next = all.find((each) => contentOf(snapshot, each) === run.content);
-  const ownContent = next && storedFacts(snapshot, next.unit, next.hash).ownContent;
+  const ownContent = next && unitFactsIn(snapshot, next.unit, next.hash).ownContent;
   return ownContent == null ? run : { ...run, ownContent };
 }
 
 /** Drops superseded runs. An undecided run supersedes none, because it may never start. */
-function withoutReplaced(runs: readonly Run[]): Run[] {
+function withoutReplaced(runs: readonly JobRun[]): JobRun[] {
   const lastDecided = new Map(
     runs.flatMap((run, i) => (isUndecided(run) ? [] : [[run.content, i]])),
   );
   return runs.filter(({ content }, i) => i >= (lastDecided.get(content) ?? 0));
 }
 
-function isUndecided({ outcome }: Run): boolean {
+function isUndecided({ outcome }: JobRun): boolean {
   return outcome === 'open' || outcome === 'lost';
 }
 
 /** Returns the content hash that identifies the job's runs. Null without `Once=yes`. */
 function contentOf(snapshot: ClusterSnapshot, { unit, hash }: Next): string | null {
-  const facts = storedFacts(snapshot, unit, hash);
-  return facts.isOnce ? runContentOf(snapshot, unit, facts) : null;
+  const facts = unitFactsIn(snapshot, unit, hash);
+  return facts.isOnce ? jobRunContentHash(snapshot, unit, facts) : null;
 }
 
 function storedRun(
@@ -106,7 +106,7 @@ function storedRun(
   return assignments.get(unit)?.get(machine)?.run;
 }
 
-function needsRun(unit: Unit, next: Next, run: Run | undefined): boolean {
+function needsRun(unit: Unit, next: Next, run: JobRun | undefined): boolean {
   if (next.desiredState !== 'launched') return false;
   // In a rolling restart, the counter reaches the assignment when the unit has its turn.
   return run === undefined || (run.rerun < (unit.rerun ?? 0) && next.restarts >= unit.restarts);
@@ -116,15 +116,15 @@ function needsRun(unit: Unit, next: Next, run: Run | undefined): boolean {
 function newRun(
   { machines, revision }: ClusterSnapshot,
   { rerun = 0 }: Unit,
-  { machine, content }: Pick<Run, 'machine' | 'content'>,
-): Run | null {
+  { machine, content }: Pick<JobRun, 'machine' | 'content'>,
+): JobRun | null {
   const present = machines.get(machine);
   if (present?.awaySince !== null) return null;
   return { id: revision, content, rerun, machine, bootId: present.bootId, outcome: 'open' };
 }
 
 /** Updates a run's outcome from the reported state. Null if the run certainly never started. */
-function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]): Run | null {
+function updated(plan: PlanState, unit: string, run: JobRun, all: readonly Next[]): JobRun | null {
   if (!isUndecided(run)) return run;
   const { snapshot } = plan.model;
   const { machine, id } = run;
@@ -148,13 +148,13 @@ function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]):
 function runWithoutOption(
   { model }: PlanState,
   unit: Unit,
-): { readonly run: Run; readonly assignment: Assignment } | null {
+): { readonly run: JobRun; readonly assignment: Assignment } | null {
   const { snapshot } = model;
-  const facts = storedFacts(snapshot, unit.name, unit.hash);
+  const facts = unitFactsIn(snapshot, unit.name, unit.hash);
   const content = facts.jobContent;
   const assignment = holderOf(snapshot, unit.name);
   if (assignment?.desiredState !== 'launched' || assignment.run !== undefined) return null;
-  if (content === null || storedFacts(snapshot, unit.name, assignment.hash).jobContent !== content)
+  if (content === null || unitFactsIn(snapshot, unit.name, assignment.hash).jobContent !== content)
     return null;
   const { machine } = assignment;
   const state = upToDateState(model, unit.name, machine);

@@ -1,12 +1,12 @@
-import { isHolder, knowsFeature, takesNoUnits, templateOf } from '@muster/core';
+import { isHolder, knowsFeature, isCordonedOrDraining, templateOf } from '@muster/core';
 import type {
   ByUnitAndMachine,
   ChangedRecords,
   ClusterSnapshot,
   CorruptRecord,
-  Packing,
+  PackingStrategy,
 } from '@muster/core';
-import { limitsIn, ownerOf } from '@muster/core/confinement';
+import { projectLimitsIn, owningProjectOf } from '@muster/core/confinement';
 import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
@@ -88,7 +88,7 @@ export class IncrementalModel {
   readonly #dirty = new Set<string>();
   /** Units that may have failed or recovered. */
   readonly #dirtyFailures = new Set<string>();
-  #placement: Packing | null = null;
+  #placement: PackingStrategy | null = null;
   #hasSchedulableChanged = false;
   #haveReplacersChanged = false;
 
@@ -228,7 +228,7 @@ export class IncrementalModel {
       now.hasDiskProblem = machine.diskProblem !== undefined;
       now.lostAddress = machine.lostAddress;
       const maintenance = snapshot.maintenance.get(id);
-      now.maintenance = takesNoUnits(maintenance) ? maintenance : null;
+      now.maintenance = isCordonedOrDraining(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);
       this.#groupCounts.metadataChanged();
     }
@@ -429,13 +429,13 @@ class ChangedLimits {
 
   /** Returns the units of the projects whose limits differ from those of the last call. */
   unitsIn(snapshot: ClusterSnapshot): string[] {
-    const all = limitsIn(snapshot);
+    const all = projectLimitsIn(snapshot);
     const changed = [...all.keys(), ...this.#known.keys()].filter(
       (project) => all.get(project) !== this.#known.get(project),
     );
     if (changed.length === 0) return [];
     this.#known = new Map(all);
-    return [...snapshot.units.keys()].filter((name) => ownerOf(name, changed) !== null);
+    return [...snapshot.units.keys()].filter((name) => owningProjectOf(name, changed) !== null);
   }
 }
 

@@ -1,5 +1,5 @@
-import { predecessorsOf } from '@muster/core';
-import type { Assignment, Refusal, Unit } from '@muster/core';
+import { dataPredecessorsOf } from '@muster/core';
+import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
 import { evaluateRollingChanges, planChangeRecordWrites } from '../changes/plan-changes.ts';
 import { addPlacementChange } from '../placement/changes.ts';
 import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
@@ -100,7 +100,7 @@ export function planPlacements(
 
 /** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
 function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
-  if (predecessorsOf(snapshot, name).length > 0) return true;
+  if (dataPredecessorsOf(snapshot, name).length > 0) return true;
   return desiredState !== 'inactive' && snapshot.states.has(name) && !holderOf(snapshot, name);
 }
 
@@ -193,7 +193,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
       wanted.set(assignment.machine, { ...assignment, role: 'holder' });
     }
   }
-  const refuse = (host: Host): Refusal | null => rejectionReason(plan, unit, host);
+  const refuse = (host: Host): PlacementRefusal | null => rejectionReason(plan, unit, host);
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
     // Use the quick check first. The reason is needed only if no machine takes the unit.

@@ -1,4 +1,4 @@
-import { leaseBoundUnit, turnHolder } from '@muster/core/recovery';
+import { findLeaseBoundUnit, serverInMaintenance } from '@muster/core/recovery';
 import type { Reboot, RebootContext } from './context.ts';
 
 /** The blocker that is reported until the members of etcd have been probed. */
@@ -22,7 +22,7 @@ export function etcdRebootBlocker(
   if (here.length === 0) return null;
   const voters = context.members()?.filter(({ isLearner }) => !isLearner);
   if (voters === undefined) return etcdMembersUnknownReason;
-  const holder = turnHolder(snapshot.serverTurn);
+  const holder = serverInMaintenance(snapshot.serverTurn);
   if (holder !== null) return `${holder} has the turn to maintain its member of etcd`;
   const rest = voters.filter((member) => !here.includes(member.id));
   if (rest.length === voters.length) return null;
@@ -42,7 +42,10 @@ export function etcdRebootBlocker(
   if (silent !== undefined) return `the member ${silent.name || silent.id} of etcd does not answer`;
   if (rest.length > voters.length / 2) return null;
   if (voters.length > 2) return 'etcd has no majority without the members that run there';
-  const unit = leaseBoundUnit(snapshot, (copy) => copy.machine !== id || leaving.has(copy.unit));
+  const unit = findLeaseBoundUnit(
+    snapshot,
+    (copy) => copy.machine !== id || leaving.has(copy.unit),
+  );
   return unit === null
     ? null
     : `etcd is down while it reboots, which would stop ${unit} (OnPartition=stop): stop that unit for the reboot, or give etcd three members`;

@@ -1,5 +1,5 @@
-import { anyOtherVersion } from '@muster/core';
-import type { MachineSystem, RebootTask } from '@muster/core';
+import { unknownNextOsVersion } from '@muster/core';
+import type { MachineOsStatus, RebootTask } from '@muster/core';
 import {
   conditionOn,
   hasFailedOn,
@@ -30,22 +30,22 @@ export function failedUnits(model: Model, id: string): readonly string[] | null 
   return [...ofHost, ...unitsOn(model, id).filter((name) => isFailing(model, name, id))];
 }
 
-function systemProblem(system: MachineSystem | undefined, task: RebootTask): string | null {
+function systemProblem(system: MachineOsStatus | undefined, task: RebootTask): string | null {
   if (system?.failedUnits === undefined) return 'it has not reported on its system yet';
   const {
     version = 'an unknown version',
     rebootNeed,
-    nextVersion = anyOtherVersion,
+    nextVersion = unknownNextOsVersion,
     source,
   } = system;
   const isOld = system.version === task.version;
-  if (task.nextVersion === anyOtherVersion) {
+  if (task.nextVersion === unknownNextOsVersion) {
     if (isOld) return `still ${version}, a new version was expected`;
   } else if (task.nextVersion !== undefined && version !== task.nextVersion) {
     return `${isOld ? 'still' : 'it has'} ${version}, ${task.nextVersion} was expected`;
   }
   const by = source === undefined ? '' : ` (${source})`;
-  const isForNewer = nextVersion !== anyOtherVersion && nextVersion !== task.nextVersion;
+  const isForNewer = nextVersion !== unknownNextOsVersion && nextVersion !== task.nextVersion;
   if (task.wasNeeded === true && rebootNeed === 'yes' && !isForNewer)
     return `a reboot is still needed${by}`;
   if (task.wasNeeded === true && rebootNeed === 'unknown')

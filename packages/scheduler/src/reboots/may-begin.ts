@@ -1,7 +1,7 @@
 import {
-  anyOtherVersion,
+  unknownNextOsVersion,
   defaultUpdateSettings,
-  olderMachines,
+  machinesTooOldFor,
   updateGroupOf,
   windowState,
 } from '@muster/core';
@@ -81,9 +81,9 @@ function isFirstWithVersion(
   const { wasNeeded, group } = task;
   const staged =
     task.state === 'draining' ? snapshot.machines.get(id)?.system?.nextVersion : undefined;
-  const nextVersion = staged ?? task.nextVersion ?? anyOtherVersion;
+  const nextVersion = staged ?? task.nextVersion ?? unknownNextOsVersion;
   if (wasNeeded !== true) return false;
-  if (nextVersion === anyOtherVersion) return !tried.has(id);
+  if (nextVersion === unknownNextOsVersion) return !tried.has(id);
   for (const machine of snapshot.machines.values()) {
     if (machine.system?.version !== nextVersion || updateGroupOf(snapshot, machine) !== group)
       continue;
@@ -105,6 +105,6 @@ function clusterBlocker(
   if (out.length > 0 && out.length + 1 > total / 2) {
     return `more than half of the ${total} machines would be out of service`;
   }
-  const [older] = olderMachines(snapshot, 'reboots');
+  const [older] = machinesTooOldFor(snapshot, 'reboots');
   return older === undefined ? null : `the musterd of ${older} is too old: upgrade it`;
 }

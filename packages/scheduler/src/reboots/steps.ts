@@ -1,8 +1,8 @@
 import {
   defaultUpdateSettings,
   formatTimeSpan,
-  loopRemedy,
-  rebootFacts,
+  rebootLoopRemedy,
+  rebootMachineInfo,
   windowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
@@ -143,7 +143,7 @@ function prepare(
     version: _version,
     kernel: _kernel,
     ...facts
-  } = rebootFacts(model.snapshot, machine);
+  } = rebootMachineInfo(model.snapshot, machine);
   if (task.state === 'rebooting') {
     const isOutdated =
       window?.end !== task.window?.end ||
@@ -221,7 +221,7 @@ function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string):
 function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { model, hasLasted } = context;
   const { id, task } = reboot;
-  if (task.isLooping === true) return { why: loopRemedy(id) };
+  if (task.isLooping === true) return { why: rebootLoopRemedy(id) };
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
   // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);

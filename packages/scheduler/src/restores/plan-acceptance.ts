@@ -1,7 +1,11 @@
-import { isDown, isHolder, storedFacts } from '@muster/core';
-import type { Assignment, ClusterSnapshot, DueUnit, PlacementChange } from '@muster/core';
-import { heldUndos, isVetoed, previewAcceptance } from '@muster/core/recovery';
-import type { Relocation } from '@muster/core/recovery';
+import { isDown, isHolder, unitFactsIn } from '@muster/core';
+import type { Assignment, ClusterSnapshot, DueUnitWrite, PlacementChange } from '@muster/core';
+import {
+  undosPendingInHold,
+  wasStoppedDuringHold,
+  previewRestoreAcceptance,
+} from '@muster/core/recovery';
+import type { KeptUnitRelocation } from '@muster/core/recovery';
 import type { Model } from '../model/model.ts';
 import { assignmentFor, sameAssignment } from '../placement/changes.ts';
 import { previousMachines } from '../placement/left-machines.ts';
@@ -16,8 +20,10 @@ import { previousMachines } from '../placement/left-machines.ts';
  */
 export function planRestoreAcceptance(model: Model): PlacementChange[] {
   const { snapshot, kept } = model;
-  const undos = heldUndos(snapshot).changed;
-  const relocations = new Map(previewAcceptance(snapshot).relocations.map((r) => [r.unit, r]));
+  const undos = undosPendingInHold(snapshot).changed;
+  const relocations = new Map(
+    previewRestoreAcceptance(snapshot).relocations.map((r) => [r.unit, r]),
+  );
   return [...new Set([...snapshot.assignments.keys(), ...kept])].sort().flatMap((unit) => {
     const stored = [...(snapshot.assignments.get(unit)?.values() ?? [])];
     const relocation = relocations.get(unit);
@@ -57,7 +63,7 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
 
 function homeOf(
   { homes, machines }: ClusterSnapshot,
-  relocation: Relocation | undefined,
+  relocation: KeptUnitRelocation | undefined,
 ): Pick<PlacementChange, 'home' | 'homeRevision'> {
   if (relocation?.setsHome !== true) return {};
   const { unit, machine } = relocation;
@@ -76,7 +82,7 @@ function homeOf(
 function caughtUp(
   model: Model,
   stored: Assignment,
-  undo: DueUnit | undefined,
+  undo: DueUnitWrite | undefined,
 ): PlacementChange['assign'][number] | null {
   const { snapshot, specs } = model;
   const unit = snapshot.units.get(stored.unit);
@@ -84,13 +90,13 @@ function caughtUp(
   if (unit === undefined || !isHolder(stored)) return null;
   const isBack = snapshot.machines.has(stored.machine);
   const running = !isBack || state === undefined || isDown(state) ? null : state.hash;
-  if (undo !== undefined && running !== unit.hash && !isVetoed(snapshot, unit.name))
+  if (undo !== undefined && running !== unit.hash && !wasStoppedDuringHold(snapshot, unit.name))
     return running === stored.hash ? null : undone(snapshot, stored, undo);
   if (!isBack) return null;
   // A user stopped the unit during the hold. The counter for that is raised after the hold.
-  if (isVetoed(snapshot, unit.name)) return stopped(stored);
+  if (wasStoppedDuringHold(snapshot, unit.name)) return stopped(stored);
   if (unit.rolling !== undefined && state?.hash !== unit.hash) return null;
-  const { trees, isOnce } = storedFacts(snapshot, unit.name, unit.hash);
+  const { trees, isOnce } = unitFactsIn(snapshot, unit.name, unit.hash);
   if (isOnce || stored.run !== undefined || !specs.has(unit.name)) return null;
   const turn = { place: stored, stored, hasTurn: true, hasCredentialTurn: true };
   const next = assignmentFor(model, unit, turn);
@@ -105,12 +111,12 @@ function caughtUp(
 function undone(
   snapshot: ClusterSnapshot,
   stored: Assignment,
-  { name, hash, desiredState }: DueUnit,
+  { name, hash, desiredState }: DueUnitWrite,
 ): PlacementChange['assign'][number] | null {
   if (stored.hash === hash) return desiredState === 'launched' ? null : stopped(stored);
   const { modRevision: _, createRevision: __, hasTrees: ___, ...rest } = stored;
   const next = { ...rest, hash, desiredState: 'loaded' as const };
-  return storedFacts(snapshot, name, hash).trees.length === 0 ? next : { ...next, hasTrees: true };
+  return unitFactsIn(snapshot, name, hash).trees.length === 0 ? next : { ...next, hasTrees: true };
 }
 
 function stopped(stored: Assignment): PlacementChange['assign'][number] | null {

@@ -1,16 +1,16 @@
 import {
-  assignedProgress,
+  assignmentProgress,
   isHolder,
   isServing,
-  storedFacts,
+  unitFactsIn,
   templateOf,
   unitProgress,
   waitsForTurn,
   wantedRevision,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { isReleased, keptCopiesOf, keptDifference } from '@muster/core/recovery';
-import type { KeptCopy, Release } from '@muster/core/recovery';
+import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
+import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery';
 import { hasRunningAgent } from '../changes/members.ts';
 import { holderElsewhere, isKeptCopyOverruled } from '../model/kept-units.ts';
 import type { Model } from '../model/model.ts';
@@ -19,7 +19,7 @@ import type { UpTimer } from '../placement/up-timer.ts';
 export interface KeptCopyReleasePlan {
   readonly release: readonly KeptCopy[];
   /** The release records that have taken effect, and can be deleted. */
-  readonly remove: readonly Release[];
+  readonly remove: readonly KeptCopyRelease[];
   /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
@@ -39,7 +39,9 @@ export function planKeptCopyReleases(
   const due = [...kept]
     .filter((name) => !changing.has(name))
     .flatMap((name) => keptCopiesOf(snapshot, name))
-    .filter((copy) => !isReleased(snapshot, copy) && copy.kept.acceptedAt <= snapshot.revision)
+    .filter(
+      (copy) => !isKeptCopyReleased(snapshot, copy) && copy.kept.acceptedAt <= snapshot.revision,
+    )
     .filter((copy) => {
       const isDestroyed = existed.has(copy.unit) && !snapshot.units.has(copy.unit);
       return isDue(snapshot, copy, isDestroyed || isKeptCopyOverruled(snapshot, copy));
@@ -84,7 +86,7 @@ function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   const unit = snapshot.units.get(copy.unit);
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return false;
   if (unit.hash === copy.hash || !isServing(copy)) return false;
-  const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
+  const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
   if (!isGlobal && holderElsewhere(snapshot, copy) !== undefined) return false;
   const own = snapshot.assignments.get(copy.unit)?.get(copy.machine);
   return (own?.createRevision ?? Infinity) > copy.kept.acceptedAt;
@@ -96,11 +98,11 @@ function isUnitSteady(model: Model, name: string, timer: UpTimer): boolean {
   const unit = snapshot.units.get(name);
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return true;
   const kept = keptCopiesOf(snapshot, name);
-  if (kept.some((copy) => isReleased(snapshot, copy))) return false;
+  if (kept.some((copy) => isKeptCopyReleased(snapshot, copy))) return false;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
   const { state } = unitProgress(snapshot, unit);
   if (kept.length === 0 && state !== 'done') return state === 'waiting' || state === 'skipped';
-  const { minReadyMs } = storedFacts(snapshot, name, unit.hash).requirements.availability;
+  const { minReadyMs } = unitFactsIn(snapshot, name, unit.hash).requirements.availability;
   return copies
     .filter(
       ({ machine }) => hasRunningAgent(model, machine) && !kept.some((k) => k.machine === machine),
@@ -108,7 +110,7 @@ function isUnitSteady(model: Model, name: string, timer: UpTimer): boolean {
     .filter((copy) => !waitsForTurn(unit, copy))
     .map(
       (copy) =>
-        assignedProgress(snapshot, copy).state === 'done' &&
+        assignmentProgress(snapshot, copy).state === 'done' &&
         timer.hasLasted(snapshot, copy, minReadyMs),
     )
     .every(Boolean);
@@ -117,11 +119,11 @@ function isUnitSteady(model: Model, name: string, timer: UpTimer): boolean {
 function isDue(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): boolean {
   const unit = snapshot.units.get(copy.unit);
   const own = snapshot.assignments.get(copy.unit)?.get(copy.machine);
-  const isSame = keptDifference(snapshot, copy) === null;
+  const isSame = keptCopyDifference(snapshot, copy) === null;
   // Without an agent the machine gets no assignment, and would stop the unit on its return.
   if (snapshot.machines.get(copy.machine)?.awaySince !== null) return false;
   if (own === undefined) {
-    const isGlobal = storedFacts(snapshot, copy.unit, unit?.hash ?? '').isGlobal;
+    const isGlobal = unitFactsIn(snapshot, copy.unit, unit?.hash ?? '').isGlobal;
     if (!isGlobal && isLeftOver(snapshot, copy, isChanged)) return true;
     // A copy that matches the cluster's record waits for its assignment, so that it keeps running.
     return isChanged && !isSame;

@@ -1,30 +1,30 @@
 import {
-  dueUnits,
-  earlyEnds,
+  dueUnitWrites,
+  planEarlyDestroys,
   groupBy,
-  groupNameOf,
-  heldUnits,
-  inheritedHomes,
+  templateOrName,
+  unitsWaitingForOrder,
+  homesOfRenamedUnits,
   isDropped,
-  isInOpenChange,
-  owedRuns,
+  isInUnfinishedChange,
+  findRolloutBlockers,
   removalProgress,
   rolloutScope,
-  storedFacts,
+  unitFactsIn,
   unitProgress,
   wantedRevision,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
-  DueUnit,
-  HomeWrite,
+  DueUnitWrite,
+  StickyHomeWrite,
   Project,
   ProjectRevision,
   RolloutScope,
   RolloutStep,
   Unit,
 } from '@muster/core';
-import { orderedAt, outlivesOrder } from '@muster/core/recovery';
+import { revisionRequestedAt, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import { rolloutUnitWrite } from './unit-writes.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
@@ -66,21 +66,24 @@ export function nextRolloutStep(
   const readiness = readinessOf(snapshot, changed, canaries, options);
   const notUp = new Set([
     ...readiness.unavailable,
-    ...owedRuns(snapshot, project, revision, scope).keys(),
+    ...findRolloutBlockers(snapshot, project, revision, scope).keys(),
   ]);
   // Wait until a unit's rolling change ends, because a crash may still be recorded until then.
   const onTrial = changed.filter(
-    (unit) => isInOpenChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
+    (unit) =>
+      isInUnfinishedChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
   );
   const unavailable = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
   const writing = writingStep(snapshot, project, revision, unavailable);
   if (writing !== null) return { ...readiness, step: writing };
-  const early = earlyEnds(snapshot, revision, scope, notUp);
+  const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
   const going = toDestroy
     .filter(({ name }) => isUp || early.going.has(name))
-    .filter(({ name }) => !outlivesOrder(snapshot, name, orderedAt(snapshot, revision)));
+    .filter(
+      ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
+    );
   const writes = going.map(({ name, modRevision }) => {
     return {
       name,
@@ -109,10 +112,16 @@ function writingStep(
   revision: ProjectRevision,
   unavailable: ReadonlySet<string>,
 ): RolloutStep | null {
-  const { due, blocked } = dueUnits(snapshot, project, revision);
+  const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const homes = homeWrites(snapshot, revision, due);
   if (homes.length > 0) return { type: 'homes', project, writes: homes };
-  const held = heldUnits(snapshot, { project, revision, due, blocked, unproven: unavailable });
+  const held = unitsWaitingForOrder(snapshot, {
+    project,
+    revision,
+    due,
+    blocked,
+    unproven: unavailable,
+  });
   const writes = due
     .filter(({ name }) => !held.has(name))
     .map((unit) => rolloutUnitWrite(snapshot, revision, unit));
@@ -128,13 +137,13 @@ function writingStep(
 function homeWrites(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
-  due: readonly DueUnit[],
-): HomeWrite[] {
+  due: readonly DueUnitWrite[],
+): StickyHomeWrite[] {
   const dropped = [...revision.dropped.keys()]
     .flatMap((name) => snapshot.units.get(name) ?? [])
     .filter((unit) => isDropped(revision, unit));
   const change = { units: revision.units, files: snapshot.files, due, dropped };
-  return [...inheritedHomes(snapshot, change)].flatMap(([unit, home]) => {
+  return [...homesOfRenamedUnits(snapshot, change)].flatMap(([unit, home]) => {
     const stored = snapshot.homes.get(unit);
     const isStored =
       stored?.machine === home?.machine &&
@@ -154,8 +163,9 @@ function canariesOf(
   const known = snapshot.projectRevisions.get(project)?.get(done.at(-1) ?? 0)?.units;
   return changed.filter((unit) => {
     const { name, hash, desiredState } = unit;
-    if (desiredState !== 'launched' || known?.get(groupNameOf(name))?.hash === hash) return false;
-    const { isOneshot, requirements } = storedFacts(snapshot, name, hash);
+    if (desiredState !== 'launched' || known?.get(templateOrName(name))?.hash === hash)
+      return false;
+    const { isOneshot, requirements } = unitFactsIn(snapshot, name, hash);
     if (isOneshot || requirements.replacement.canaryMs <= requirements.availability.minReadyMs)
       return false;
     // Do not wait for a global unit that no machine takes.
@@ -178,7 +188,7 @@ function readinessOf(
     if (state === 'skipped')
       return timer.hasLasted(snapshot, { unit: name, machine: null }, placementMs);
     if (state !== 'done' || desiredState !== 'launched') return state === 'done';
-    const { minReadyMs } = storedFacts(snapshot, name, hash).requirements.availability;
+    const { minReadyMs } = unitFactsIn(snapshot, name, hash).requirements.availability;
     // Query the timer for every copy, without short-circuiting, so that their times overlap.
     return machines
       .map((machine) => timer.hasLasted(snapshot, { unit: name, machine }, minReadyMs))
@@ -187,12 +197,12 @@ function readinessOf(
   const unavailable = new Set(units.filter((unit) => !isAvailable(unit)).map(({ name }) => name));
   const hasLasted = (unit: Unit): boolean => {
     const { state, machines } = unitProgress(snapshot, unit);
-    const { canaryMs } = storedFacts(snapshot, unit.name, unit.hash).requirements.replacement;
+    const { canaryMs } = unitFactsIn(snapshot, unit.name, unit.hash).requirements.replacement;
     return (state === 'done' ? machines : []).some((machine) =>
       timer.hasLasted(snapshot, { unit: unit.name, machine }, canaryMs),
     );
   };
-  for (const group of groupBy(canaries, ({ name }) => groupNameOf(name)).values()) {
+  for (const group of groupBy(canaries, ({ name }) => templateOrName(name)).values()) {
     if (!group.some(hasLasted)) for (const { name } of group) unavailable.add(name);
   }
   const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);

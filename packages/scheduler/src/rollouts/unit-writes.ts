@@ -1,31 +1,31 @@
 import {
-  changeOf,
-  countRestart,
-  failureOfFile,
-  holdingFailure,
+  rollingChangeOf,
+  bumpRestartCounter,
+  changeFailureOfFile,
+  blockingFailure,
   isServing,
-  keptRerun,
+  carryOverRerun,
   templateOf,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
-  DueUnit,
+  DueUnitWrite,
   ProjectRevision,
   Unit,
-  UnitCounts,
+  RestartCounters,
   UnitWrite,
 } from '@muster/core';
-import { isVetoed, keptCopiesOf, orderedAt } from '@muster/core/recovery';
+import { wasStoppedDuringHold, keptCopiesOf, revisionRequestedAt } from '@muster/core/recovery';
 
 /** Builds the write of a unit for a project revision, whose author becomes the unit's origin. */
 export function rolloutUnitWrite(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
-  wanted: DueUnit,
+  wanted: DueUnitWrite,
 ): UnitWrite {
   // A stop during the hold after a restore takes precedence over a revision from the backup.
-  const isNewer = (wanted.current?.modRevision ?? 0) > orderedAt(snapshot, revision);
-  const veto = isNewer && isVetoed(snapshot, wanted.name) ? wanted.current : null;
+  const isNewer = (wanted.current?.modRevision ?? 0) > revisionRequestedAt(snapshot, revision);
+  const veto = isNewer && wasStoppedDuringHold(snapshot, wanted.name) ? wanted.current : null;
   const due = veto === null ? wanted : { ...wanted, desiredState: veto.desiredState };
   const { name, current, hash, desiredState } = due;
   return {
@@ -36,7 +36,7 @@ export function rolloutUnitWrite(
       file: snapshot.files.get(hash) ?? '',
       desiredState,
       ...countsOf(due),
-      ...keptRerun(current, due),
+      ...carryOverRerun(current, due),
       ...(heldBack(snapshot, due) ??
         rollingOf(snapshot, due, `${revision.project}/${revision.number}`)),
       project: { name: revision.project, revision: revision.number },
@@ -46,30 +46,30 @@ export function rolloutUnitWrite(
 }
 
 /** Returns the unit's counters. A stop increments `Unit.restarts`, whose comment says why. */
-function countsOf({ current, desiredState }: DueUnit): UnitCounts {
+function countsOf({ current, desiredState }: DueUnitWrite): RestartCounters {
   if (current === null) return { restarts: 0 };
   const { restarts, perMachine, desiredState: before } = current;
   const isStopped = before !== desiredState && before !== 'inactive' && desiredState !== 'launched';
-  if (isStopped) return countRestart(current);
+  if (isStopped) return bumpRestartCounter(current);
   return perMachine === undefined ? { restarts } : { restarts, perMachine };
 }
 
 /** Keeps a file that has failed a rolling change from a unit that is added, started or stopped. */
 function heldBack(
   snapshot: ClusterSnapshot,
-  { name, current, hash, desiredState }: DueUnit,
+  { name, current, hash, desiredState }: DueUnitWrite,
 ): Pick<Unit, 'rolling'> | null {
-  const change = changeOf(snapshot, name);
+  const change = rollingChangeOf(snapshot, name);
   if (change === null || desiredState === 'inactive') return null;
   if (desiredState === 'launched' && current?.desiredState === 'launched') return null;
-  const own = current?.hash === hash ? holdingFailure(snapshot, current) : null;
-  const failure = own ?? failureOfFile(change, hash);
+  const own = current?.hash === hash ? blockingFailure(snapshot, current) : null;
+  const failure = own ?? changeFailureOfFile(change, hash);
   return failure && { rolling: { id: failure.id, isFileOnly: true } };
 }
 
 function rollingOf(
   snapshot: ClusterSnapshot,
-  { name, current, hash, desiredState }: DueUnit,
+  { name, current, hash, desiredState }: DueUnitWrite,
   id: string,
 ): Pick<Unit, 'rolling'> {
   if (desiredState !== 'launched') return {};

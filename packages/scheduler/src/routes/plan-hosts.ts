@@ -1,8 +1,13 @@
-import { failureOfNewFile } from '@muster/core';
+import { failureBlockingNewFile } from '@muster/core';
 import type { AddressChange, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { certificateFinder, hostUses } from '@muster/core/routes';
-import type { CertificateCredential, HostUse, RouteHost, RoutePath } from '@muster/core/routes';
+import { certificateFinder, routeHostRefs } from '@muster/core/routes';
+import type {
+  CertificateCredential,
+  RouteHostRef,
+  RouteHost,
+  RoutePath,
+} from '@muster/core/routes';
 import type { AddressContent } from '../model/copy-address.ts';
 
 interface HostPlan {
@@ -27,7 +32,7 @@ export function planRouteHosts(
   routed: ReadonlySet<string>,
   changes: readonly AddressChange[],
 ): HostPlan {
-  const allUses = hostUses(snapshot, routed);
+  const allUses = routeHostRefs(snapshot, routed);
   const allCopies = copyPaths(snapshot, routed, changes);
   // Any time will do: it affects which certificate a host gets, but not whether it has one.
   const certificateOf = certificateFinder(snapshot.credentials, 0);
@@ -66,21 +71,22 @@ function isLoaded(
 function ownerOf(
   { units, corrupt }: ClusterSnapshot,
   stored: RouteHost | undefined,
-  uses: readonly HostUse[],
+  uses: readonly RouteHostRef[],
 ): string | null {
   // An unreadable record may be a unit of the current owner, so keep the owner then.
   const isKept = corrupt.length > 0 || uses.some(({ project }) => project === stored?.project);
   if (stored !== undefined && isKept) return stored.project;
-  const age = ({ unit }: HostUse): number => units.get(unit)?.createRevision ?? Number.MAX_VALUE;
+  const age = ({ unit }: RouteHostRef): number =>
+    units.get(unit)?.createRevision ?? Number.MAX_VALUE;
   const known = uses.filter(({ project }) => project !== undefined);
   return (known.sort((a, b) => age(a) - age(b))[0] ?? stored)?.project ?? null;
 }
 
 /** Whether the route comes from the file that the unit's copies have, or are going to get. */
-function isInForce(snapshot: ClusterSnapshot, { unit: name, source }: HostUse): boolean {
+function isInForce(snapshot: ClusterSnapshot, { unit: name, source }: RouteHostRef): boolean {
   const unit = snapshot.units.get(name);
   if (unit === undefined || keptCopiesOf(snapshot, name).length > 0) return false;
-  if (failureOfNewFile(snapshot, unit) === null) return source === 'unit';
+  if (failureBlockingNewFile(snapshot, unit) === null) return source === 'unit';
   return source === 'copy' || source === 'rollback';
 }
 

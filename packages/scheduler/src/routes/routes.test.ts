@@ -1,5 +1,5 @@
 import type { UnitState } from '@muster/core';
-import { keptExcerpt } from '@muster/core/recovery';
+import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import { checked, instancesOf } from '../testing/checked-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
 import { RouteHostController } from './route-host-controller.ts';
@@ -99,7 +99,7 @@ test('a unit without a name in .muster has its route', () => {
 
 test('a kept copy serves the routes of a file that the cluster lacks', () => {
   const c = running();
-  const excerpt = keptExcerpt(checked('v9', `${shop}/new`)) ?? '';
+  const excerpt = keptUnitFileExcerpt(checked('v9', `${shop}/new`)) ?? '';
   const kept = { desiredState: 'launched', orderedAt: 1, acceptedAt: 999, excerpt } as const;
   c.cluster.state(web, 'm1', 'active', { hash: 'other', port: 20_009, kept });
   c.lead();

@@ -1,4 +1,4 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { firstByName, terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalBlaming } from '../constraints/constraint.ts';
@@ -14,7 +14,7 @@ export function groupRejectionReason(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): Refusal | null {
+): PlacementRefusal | null {
   const placed = placeGroup(context, group, host);
   if ('reason' in placed) return placed;
   for (const name of placed) removeUnit(host, name);
@@ -74,7 +74,7 @@ function placeGroup(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): readonly string[] | Refusal {
+): readonly string[] | PlacementRefusal {
   const together = new Set(group.map(({ name }) => name));
   const placed: string[] = [];
   for (const unit of group) {
@@ -98,7 +98,7 @@ function preemptionBlocker(
   context: { readonly model: Model },
   unit: UnitSpec,
   host: Host,
-): Refusal | null {
+): PlacementRefusal | null {
   if (unit.replaces.length === 0) return null;
   const replaced = firstByName(
     [

@@ -1,5 +1,5 @@
-import { meetsMetadataTest, metadataValue, predecessorsOf, templateOf } from '@muster/core';
-import type { Preferences, Spread } from '@muster/core';
+import { meetsMetadataTest, metadataValue, dataPredecessorsOf, templateOf } from '@muster/core';
+import type { Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
@@ -27,7 +27,7 @@ export interface HostScore {
   /** The number of units there that match `AvoidUnits=`. */
   readonly avoidedUnits: number;
   /**
-   * The number of units of its group on machines with the same value of the `Spread=` key. Infinity
+   * The number of units of its group on machines with the same value of the `SpreadPreference=` key. Infinity
    * if the machine does not have the key.
    */
   readonly spread: number;
@@ -223,7 +223,7 @@ export function scoreReason(
   unit: UnitSpec,
   host: Host,
 ): string {
-  const predecessors = predecessorsOf(model.snapshot, unit.name);
+  const predecessors = dataPredecessorsOf(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
   const load = describeLoad(host);
   const byLoad = `${isPackingPolicy(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
@@ -245,10 +245,10 @@ function unmet({ prefer, avoid }: Preferences, { metadata }: Host): number {
   return count;
 }
 
-/** Scores hosts for `Spread=`. Null if the unit has no group to be spread with. */
+/** Scores hosts for `SpreadPreference=`. Null if the unit has no group to be spread with. */
 function spreadScorer(
   { name }: UnitSpec,
-  spread: Spread,
+  spread: SpreadPreference,
   { groupCounts, index }: Pick<Model, 'groupCounts' | 'index'>,
 ): Pick<ScoreTerm, 'on' | 'optimum'> | null {
   const template = templateOf(name);

@@ -1,4 +1,4 @@
-import { parseUnitFile, runtimeHash } from '@muster/core';
+import { parseUnitFile, runtimeOptionsHash } from '@muster/core';
 import type { Assignment, Rebalance, UnitState } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
 import { planNextMoves } from '../moves/mover.ts';
@@ -147,7 +147,7 @@ export class MovingCluster {
     const key = `${unit} ${machine}`;
     const { files, machines } = this.cluster;
     const comparesFiles = (machines.get(machine)?.recordVersion ?? 0) >= 2;
-    const content = comparesFiles ? runtimeHash(parseUnitFile(files.get(hash) ?? '')) : hash;
+    const content = comparesFiles ? runtimeOptionsHash(parseUnitFile(files.get(hash) ?? '')) : hash;
     const [before, now] = [this.#contents.get(key), `${content} ${restarts} ${credentialRevision}`];
     this.#contents.set(key, now);
     return before !== undefined && before !== now;

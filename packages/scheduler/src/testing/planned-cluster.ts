@@ -12,13 +12,13 @@ import type {
   Assignment,
   Brake,
   Capacity,
-  Change,
+  RollingChange,
   ClusterSnapshot,
   CorruptRecord,
   Credential,
   DrainTask,
-  Home,
-  Loss,
+  StickyHome,
+  MachineLoss,
   Machine,
   MachineSettings,
   Maintenance,
@@ -28,7 +28,7 @@ import type {
   Rebalance,
   RequestedMoves,
   Unit,
-  UnitCounts,
+  RestartCounters,
   UnitState,
   UpdateGroup,
 } from '@muster/core';
@@ -71,15 +71,15 @@ export class PlannedCluster {
   readonly settings = new Map<string, MachineSettings>();
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly routes = new Map<string, RouteHost>();
-  readonly homes = new Map<string, Home>();
-  readonly changes = new Map<string, Change>();
+  readonly homes = new Map<string, StickyHome>();
+  readonly changes = new Map<string, RollingChange>();
   readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
   brake: Brake | null = null;
   policy: Policy | null = null;
   rebalance: Rebalance | null = null;
   moves: RequestedMoves | null = null;
-  readonly losses = new Map<string, Loss>();
+  readonly losses = new Map<string, MachineLoss>();
   readonly maintenance = new Map<string, Maintenance>();
   readonly limits = new Map<string, StoredLimits>();
   readonly updateGroups = new Map<string, UpdateGroup>();
@@ -193,7 +193,7 @@ export class PlannedCluster {
   }
 
   /** Requests restarts and starts of the unit. */
-  request(name: string, counts: UnitCounts): this {
+  request(name: string, counts: RestartCounters): this {
     const unit = this.units.get(name);
     if (unit === undefined) throw new Error(`there is no ${name}`);
     this.units.set(name, { ...unit, ...counts, modRevision: this.revision++ });

@@ -1,4 +1,4 @@
-import type { EtcdMember, Machine, MachineSystem, RebootTask, UpdateGroup } from '@muster/core';
+import type { EtcdMember, Machine, MachineOsStatus, RebootTask, UpdateGroup } from '@muster/core';
 import { buildModel } from '../planner/incremental-model.ts';
 import { MovingCluster } from './moving-cluster.ts';
 import { PlannedCluster } from './planned-cluster.ts';
@@ -30,7 +30,7 @@ export class Scene {
     return this;
   }
 
-  system(more: Partial<MachineSystem>, id = 'm1'): this {
+  system(more: Partial<MachineOsStatus>, id = 'm1'): this {
     return this.machine(
       { system: { rebootNeed: 'no', ...this.cluster.machines.get(id)?.system, ...more } },
       id,

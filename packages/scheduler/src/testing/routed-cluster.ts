@@ -1,5 +1,5 @@
 import type { Machine } from '@muster/core';
-import { copiesByRoute, tableOf } from '@muster/core/routes';
+import { backendsByRoute, activeBackends } from '@muster/core/routes';
 import { Planner } from '../planner/planner.ts';
 import { planRouteHosts } from '../routes/plan-hosts.ts';
 import { ChangeFinder } from './change-finder.ts';
@@ -59,9 +59,11 @@ export class RoutedCluster extends CheckedCluster {
     const route = routes.get('shop.test')?.paths.findLast(({ path }) => asked.startsWith(path));
     if (route === undefined) return '404';
     const all = [...addresses.values()].flatMap((stored) => [...stored.values()]);
-    const copies = copiesByRoute(all).get(`shop.test${route.path}`);
+    const copies = backendsByRoute(all).get(`shop.test${route.path}`);
     if (copies === undefined) return '503';
-    const table = tableOf(copies).map(({ unit, port }) => unit.replace('.service', `:${port}`));
+    const table = activeBackends(copies).map(({ unit, port }) =>
+      unit.replace('.service', `:${port}`),
+    );
     return table.sort().join(' ') || 'holds';
   }
 

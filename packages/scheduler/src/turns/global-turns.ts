@@ -1,4 +1,4 @@
-import { changeOf, waitsForTurn } from '@muster/core';
+import { rollingChangeOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -46,7 +46,7 @@ export function decideGlobalUnitTurns(context: TurnContext, next: UnitSpec): Tur
   // The next plan decides the remaining copies, when these count as updated.
   if (withoutRestart.length > 0) return machineByMachine;
   // Wait for an updated machine that has vanished, because the new file may be the cause.
-  const unseen = changeOf(model.snapshot, name)?.trials.find((id) => {
+  const unseen = rollingChangeOf(model.snapshot, name)?.trials.find((id) => {
     return all.some(
       (copy) => copy.machine === id && !copies.includes(copy) && !waitsForTurn(unit, copy),
     );

@@ -1,5 +1,5 @@
-import { isServing, movesUnderWay, storedFacts, templateOf } from '@muster/core';
-import type { RestartWay } from '@muster/core';
+import { isServing, movesUnderWay, unitFactsIn, templateOf } from '@muster/core';
+import type { RestartStrategy } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { reportedState, servesWhileUnhealthy } from '../hosts/unit-status.ts';
@@ -10,7 +10,7 @@ import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { TurnBlocker } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
-interface Way extends RestartWay {
+interface Way extends RestartStrategy {
   /** Set if no machine has room now, to a moving unit that is about to make room. */
   readonly waitsFor?: string;
 }
@@ -110,7 +110,7 @@ function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
 }
 
 function dataReason({ snapshot }: Model, name: string, hash: string): string | null {
-  const [data] = storedFacts(snapshot, name, hash).dataToKeep;
+  const [data] = unitFactsIn(snapshot, name, hash).dataToKeep;
   return data === undefined ? null : `has data in ${data}, and no Sticky=no`;
 }
 

@@ -1,4 +1,4 @@
-import { activityOf, holdingFailure, isHolder } from '@muster/core';
+import { activityOf, blockingFailure, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { mayFailureClearSoon } from '../changes/failure-recovery.ts';
 import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
@@ -61,7 +61,7 @@ export function machineAwayBlocker({ hosts }: Model, machine: string): TurnBlock
 /** Returns a blocker if a stored failure of the rolling change holds the unit back. */
 export function changeFailureBlocker(model: Model, name: string): TurnBlocker | null {
   const unit = model.snapshot.units.get(name);
-  const failure = unit === undefined ? null : holdingFailure(model.snapshot, unit);
+  const failure = unit === undefined ? null : blockingFailure(model.snapshot, unit);
   if (failure === null) return null;
   if (mayFailureClearSoon(model, failure))
     return { type: 'busy', reason: `${failure.unit} has to be up first` };

@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory, unlessCode } from '@muster/host';
+import { syncDirectory, fallbackOnErrorCodes } from '@muster/host';
 
 /** An hourly backup. Its name is like `000017-2026-03-01T14.05Z.backup`. */
 export interface SavedBackup {
@@ -20,7 +20,7 @@ export function backupDirectory(state: string): string {
 
 /** Lists the hourly backups, newest first. It ignores other files, which are the operator's. */
 export async function listBackups(state: string): Promise<SavedBackup[]> {
-  const names = await readdir(backupDirectory(state)).catch(unlessCode(['ENOENT'], []));
+  const names = await readdir(backupDirectory(state)).catch(fallbackOnErrorCodes(['ENOENT'], []));
   const backups = names.flatMap((name) => {
     const [, number, time = ''] = /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)\.backup$/.exec(name) ?? [];
     const savedAt = Date.parse(time.replace('.', ':'));

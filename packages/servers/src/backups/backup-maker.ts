@@ -4,12 +4,12 @@ import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HttpError } from '@muster/api';
 import type { BackupSource } from '@muster/api';
-import { backupFormat, checkedSnapshot, packBackup } from '@muster/backup';
+import { backupFormat, verifySnapshotStream, packBackup } from '@muster/backup';
 import type { BackupManifest, MissingTree, TreeToPack } from '@muster/backup';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
-import type { EtcdAdmin, EtcdSnapshot, MemberData, MemberStatus } from '@muster/registry';
+import type { EtcdAdmin, EtcdSnapshot, MemberDataReader, MemberStatus } from '@muster/registry';
 
 export interface BackupDependencies {
   readonly admin: Pick<EtcdAdmin, 'store' | 'dataAt'> & {
@@ -33,7 +33,7 @@ export interface BackupTreeSource {
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
 interface SnapshotSource {
-  readonly data: MemberData;
+  readonly data: MemberDataReader;
   readonly status: MemberStatus;
 }
 
@@ -146,7 +146,7 @@ async function takeSnapshot({ data }: SnapshotSource): Promise<EtcdSnapshot> {
   const { bytes, chunks } = await data.snapshot();
   const mismatch = (): Error =>
     new StoreUnavailableError('the snapshot that etcd has sent is not whole; try again');
-  return { bytes, chunks: checkedSnapshot(chunks, mismatch) };
+  return { bytes, chunks: verifySnapshotStream(chunks, mismatch) };
 }
 
 /** Opens an unlinked temporary file. Returns null if the disk cannot take `bytes` more. */
@@ -163,7 +163,7 @@ async function openSpool(state: string, bytes: number): Promise<FileHandle | nul
  * last use, so the records that are read right after the snapshot include all of those trees.
  */
 async function gatherTrees(
-  data: MemberData,
+  data: MemberDataReader,
   { provide }: BackupTreeSource,
   log: Log,
   signal: AbortSignal,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { checkBackup, restoreTrees, unpackBackup } from '@muster/backup';
 import { FilesUnavailableError } from '@muster/core/files';
-import type { BackupHealth, HoldState } from '@muster/core/recovery';
+import type { BackupHealth, RestoreHoldState } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { createAuthorities } from '@muster/trust';
@@ -172,7 +172,7 @@ describe('hourly backups', () => {
     await hourly.pass(never);
     return (await listBackups(stores.folder())).length;
   };
-  const restoreRecord = (hold: HoldState): string => {
+  const restoreRecord = (hold: RestoreHoldState): string => {
     const times = { firstRevision: 1, savedAt: 1, at: 2 };
     const server = 'a'.repeat(32);
     return encodeRestore({

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { formatBytes, messageOf } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import { isRestorePending } from '@muster/core/recovery';
 import type { BackupHealth } from '@muster/core/recovery';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
@@ -60,7 +60,7 @@ export class HourlyBackups {
     const origin = await openSnapshotSource(this.#parts);
     try {
       // Until a restore is accepted, new backups must not rotate out those from before it.
-      if (isHeld(await origin.data.restore())) {
+      if (isRestorePending(await origin.data.restore())) {
         this.#health = { savedAt: this.#health.savedAt };
         this.#dueAt = clock.monotonic() + retryMs;
         return;

@@ -1,6 +1,11 @@
 import { readFile, readlink, realpath, rm } from 'node:fs/promises';
 import type { Clock, Log } from '@muster/core';
-import { errorCode, readFileIfPresent, unlessCode, writeFileAtomically } from '@muster/host';
+import {
+  errorCode,
+  readFileIfPresent,
+  fallbackOnErrorCodes,
+  writeFileAtomically,
+} from '@muster/host';
 
 /** Writes etcd's pid and start time to `path`, so that the next musterd can stop that process. */
 export async function writePidFile(path: string, pid: number): Promise<void> {
@@ -44,7 +49,7 @@ async function end(orphan: ProcessIdentity, clock: Clock): Promise<void> {
 }
 
 async function runsIn({ pid }: ProcessIdentity, directory: string): Promise<boolean> {
-  const isGone = unlessCode(['ENOENT', 'ESRCH', 'EACCES'], null);
+  const isGone = fallbackOnErrorCodes(['ENOENT', 'ESRCH', 'EACCES'], null);
   const cwd = await readlink(`/proc/${pid}/cwd`).catch(isGone);
   return cwd !== null && cwd === (await realpath(directory).catch(isGone));
 }
@@ -66,7 +71,7 @@ export interface ProcessIdentity {
 export async function identifyProcess(pid: number): Promise<ProcessIdentity | null> {
   // The process may end between open and read, which gives ESRCH.
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(
-    unlessCode(['ENOENT', 'ESRCH'], null),
+    fallbackOnErrorCodes(['ENOENT', 'ESRCH'], null),
   );
   if (stat === null) return null;
   // The process name in field 2 may contain blanks and brackets, so the last bracket ends it.

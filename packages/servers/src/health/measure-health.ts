@@ -1,10 +1,10 @@
 import { readFile, statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { version } from '@muster/core';
-import type { MemberHealth } from '@muster/core/recovery';
-import { tlsPaths, urlOf } from '@muster/host';
+import type { EtcdMemberHealth } from '@muster/core/recovery';
+import { tlsPaths, serviceUrl } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
-import { expiryOf } from '@muster/trust';
+import { certificateExpiryOf } from '@muster/trust';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import type { MeasuredHealth } from './local-server-health.ts';
 
@@ -37,8 +37,12 @@ export async function measureHealth(own: OwnServer): Promise<MeasuredHealth> {
   };
 }
 
-async function measureMember({ address, state, maintenance }: OwnServer): Promise<MemberHealth> {
-  const status = await maintenance.status(urlOf(address, 'etcd'));
+async function measureMember({
+  address,
+  state,
+  maintenance,
+}: OwnServer): Promise<EtcdMemberHealth> {
+  const status = await maintenance.status(serviceUrl(address, 'etcd'));
   const { isLearner, databaseBytes, usedBytes } = status;
   const quotaBytes = await new LocalEtcd(state).runningQuotaBytes();
   return { version: status.version, isLearner, databaseBytes, usedBytes, quotaBytes };
@@ -47,5 +51,5 @@ async function measureMember({ address, state, maintenance }: OwnServer): Promis
 async function firstExpiry(state: string): Promise<number> {
   const paths = [tlsPaths(state, 'api').cert, tlsPaths(state, 'etcd').cert];
   const texts = await Promise.all(paths.map((path) => readFile(path, 'utf8')));
-  return Math.min(...texts.map((text) => expiryOf(text)));
+  return Math.min(...texts.map((text) => certificateExpiryOf(text)));
 }

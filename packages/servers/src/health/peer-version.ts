@@ -1,5 +1,5 @@
 import type { TlsMaterial } from '@muster/api';
-import { exchange } from '@muster/client';
+import { httpRequestOnce } from '@muster/client';
 import { parseRecord } from '@muster/core';
 
 /**
@@ -14,7 +14,7 @@ export async function fetchEtcdVersion(
 ): Promise<string | null> {
   try {
     const signal = new AbortController().signal;
-    const { body } = await exchange(new URL(`${url}/version`), { ...tls, limitMs, signal });
+    const { body } = await httpRequestOnce(new URL(`${url}/version`), { ...tls, limitMs, signal });
     const parsed = parseRecord(body, (fields) => fields.text('etcdserver'));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {

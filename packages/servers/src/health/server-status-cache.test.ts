@@ -1,7 +1,7 @@
 import type { ServerSurvey } from '@muster/core/recovery';
 import { seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import { ServerWatch } from './server-status-cache.ts';
+import { ServerStatusCache } from './server-status-cache.ts';
 
 const well = { servers: [seenServer(1), seenServer(2)] };
 const ill = { servers: [seenServer(1), seenServer(2, silentMember)] };
@@ -10,7 +10,7 @@ let next: ServerSurvey | Error;
 let looks: number;
 
 /** A survey with a silent member takes 2 s. */
-function open(isManaged = true): ServerWatch {
+function open(isManaged = true): ServerStatusCache {
   clock = new VirtualClock();
   looks = 0;
   const survey = async (): Promise<ServerSurvey> => {
@@ -20,7 +20,7 @@ function open(isManaged = true): ServerWatch {
     if (found instanceof Error) throw found;
     return found;
   };
-  return new ServerWatch({ survey, isManaged, clock });
+  return new ServerStatusCache({ survey, isManaged, clock });
 }
 
 async function within<T>(ms: number, asked: Promise<T>): Promise<T | 'waits'> {

@@ -1,4 +1,4 @@
-import type { ServerSource } from '@muster/api';
+import type { ServerHealthSource } from '@muster/api';
 import { withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { isMemberDown } from '@muster/core/recovery';
@@ -10,7 +10,7 @@ const maxAgeMs = 20_000;
 const recheckMs = 200;
 
 /** Caches the status of all servers, so that an unresponsive one delays only explicit surveys. */
-export class ServerWatch implements ServerSource {
+export class ServerStatusCache implements ServerHealthSource {
   readonly isManaged: boolean;
   readonly #survey: () => Promise<ServerSurvey>;
   readonly #clock: Clock;

@@ -1,7 +1,12 @@
 import { StoreUnavailableError } from '@muster/core';
-import { turnHolder } from '@muster/core/recovery';
-import type { SeenMember, SeenServer, ServerHealth, ServerSurvey } from '@muster/core/recovery';
-import type { AskedMember, EtcdAdmin, Roster } from '@muster/registry';
+import { serverInMaintenance } from '@muster/core/recovery';
+import type {
+  SurveyedEtcdMember,
+  SurveyedServer,
+  ServerHealth,
+  ServerSurvey,
+} from '@muster/core/recovery';
+import type { SurveyedMember, EtcdAdmin, Roster } from '@muster/registry';
 
 /** Requests that go directly to other servers when etcd cannot be used. They never reject. */
 export interface DirectServerRequests {
@@ -23,7 +28,7 @@ export interface ServerSurveySources {
   readonly direct: DirectServerRequests | null;
 }
 
-type Member = Omit<AskedMember, 'id'> & Pick<SeenMember, 'id'>;
+type Member = Omit<SurveyedMember, 'id'> & Pick<SurveyedEtcdMember, 'id'>;
 
 /** Lists the members of an etcd that the operator runs. @throws {StoreUnavailableError} */
 export async function surveyExternalEtcd({
@@ -93,15 +98,15 @@ function join(
   roster: Roster | null,
   members: readonly Member[],
   reports: readonly ServerHealth[],
-): SeenServer[] {
-  const servers = (roster?.servers ?? []).map((server): SeenServer => {
+): SurveyedServer[] {
+  const servers = (roster?.servers ?? []).map((server): SurveyedServer => {
     const { machine, address } = server;
     const member = members.find(({ host }) => host === address);
     const health = reports.find((report) => report.machine === machine) ?? null;
     const isNew =
       member === undefined ? !server.isReady && server.wasReady !== true : !member.hasStarted;
     const isLeaving = roster?.departures.get(machine) === 'remove';
-    const hasTurn = health !== null && turnHolder(roster?.turn) === machine;
+    const hasTurn = health !== null && serverInMaintenance(roster?.turn) === machine;
     const busy = isLeaving ? 'leaving' : isNew ? 'joining' : hasTurn ? 'maintenance' : null;
     const name = health?.hostname ?? server.hostname;
     const seen = member === undefined ? null : seenMember(member);
@@ -117,15 +122,15 @@ function join(
   );
 }
 
-function withoutServer(member: Member, name: string): SeenServer {
+function withoutServer(member: Member, name: string): SurveyedServer {
   return { machine: null, name, address: member.host, member: seenMember(member), health: null };
 }
 
-function seenMember(member: Member): SeenMember {
+function seenMember(member: Member): SurveyedEtcdMember {
   const { id, isLearner, answers, hasLeader, version, databaseBytes } = member;
   return { id, isLearner, answers, hasLeader, version, databaseBytes };
 }
 
-function sorted(servers: readonly SeenServer[]): ServerSurvey {
+function sorted(servers: readonly SurveyedServer[]): ServerSurvey {
   return { servers: servers.toSorted((a, b) => (a.name < b.name ? -1 : 1)) };
 }

@@ -2,7 +2,7 @@ import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { DueMaintenance } from '@muster/core/recovery';
+import type { DueEtcdMaintenance } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
 import { etcdUpgradeAdvice, minorVersionOf } from '../members/etcd-version.ts';
 import { EtcdEnvFile } from './etcd-env-file.ts';
@@ -41,7 +41,7 @@ export class LocalEtcdMember {
   }
 
   /** Returns the maintenance that the member needs. `isFresh` bypasses the cached etcd version. */
-  async due(status: MemberStatus, isFresh = false): Promise<DueMaintenance | undefined> {
+  async due(status: MemberStatus, isFresh = false): Promise<DueEtcdMaintenance | undefined> {
     const { version: running, databaseBytes, usedBytes } = status;
     const installed = await this.#installedVersion(running, isFresh);
     if (installed !== null && minorVersionOf(installed) !== minorVersionOf(running)) {

@@ -1,5 +1,5 @@
 import { ReconcileLoop, warnOnce } from '@muster/core';
-import type { TurnPlan } from '@muster/core/recovery';
+import type { MaintenanceTurnPlan } from '@muster/core/recovery';
 import { QuotaAlarmRecovery } from './quota-alarm-recovery.ts';
 import type { QuotaRecoveryOptions } from './quota-alarm-recovery.ts';
 import { LocalEtcdMember } from './local-member.ts';
@@ -55,7 +55,7 @@ export class EtcdMaintainer {
   }
 
   /** Returns the running maintenance of etcd, or its blocker. */
-  async plan(): Promise<TurnPlan> {
+  async plan(): Promise<MaintenanceTurnPlan> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.plan();
     const about = { machine: this.#options.machine, work: 'defragment' } as const;
     const { why } = this.#full;
@@ -64,7 +64,7 @@ export class EtcdMaintainer {
   }
 
   /** Starts the next maintenance for an operator, even if units with `OnPartition=stop` stop. */
-  async confirm(): Promise<TurnPlan> {
+  async confirm(): Promise<MaintenanceTurnPlan> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.give(true);
     this.#isReliefConfirmed = true;
     this.#loop.kick();

@@ -1,6 +1,6 @@
 import { messageOf } from '@muster/core';
 import type { Clock, ClusterView, Log, Revision } from '@muster/core';
-import { isDatabaseFull, pauseRisk } from '@muster/core/recovery';
+import { isDatabaseFull, etcdPauseWarning } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
 import type { LocalEtcdMember } from './local-member.ts';
 
@@ -107,7 +107,7 @@ export class QuotaAlarmRecovery {
     const voters = members.filter(({ isLearner }) => !isLearner).length;
     const others = answers.filter((each) => each !== next && !each.isLearner);
     if (!next.isLearner && others.length <= voters / 2 && !isConfirmed) {
-      const risk = pauseRisk((await view()).snapshot(), 'defragment', next.usedBytes);
+      const risk = etcdPauseWarning((await view()).snapshot(), 'defragment', next.usedBytes);
       if (risk !== null) return `${risk}; "musterctl servers maintain" frees it all the same`;
     }
     if (next.endpoint !== own) {

@@ -1,12 +1,12 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Log } from '@muster/core';
-import { judgeTurn, planTurn } from '@muster/core/recovery';
+import { evaluateMaintenanceTurn, planMaintenanceTurn } from '@muster/core/recovery';
 import type {
-  DueMaintenance,
+  DueEtcdMaintenance,
   ServerSurvey,
-  ServerTurn,
-  TurnFacts,
-  TurnPlan,
+  MaintenanceTurn,
+  MaintenanceTurnInput,
+  MaintenanceTurnPlan,
 } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus, Roster } from '@muster/registry';
 import type { LocalEtcdMember } from './local-member.ts';
@@ -24,12 +24,12 @@ export interface MaintenanceTurnOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Publishes the pending maintenance in this server's health report. */
-  readonly report: (due: DueMaintenance | undefined) => void;
+  readonly report: (due: DueEtcdMaintenance | undefined) => void;
   /** How long a server keeps its turn after the work, so that clients and reports catch up. */
   readonly settleMs: number;
 }
 
-interface Observation extends TurnFacts {
+interface Observation extends MaintenanceTurnInput {
   readonly snapshot: ClusterSnapshot;
   readonly roster: Roster;
 }
@@ -45,19 +45,19 @@ export class MaintenanceTurns {
   }
 
   /** Returns which server would get the next maintenance turn, or the blocker. Writes nothing. */
-  async plan(): Promise<TurnPlan> {
-    return planTurn(await this.#observe(), false);
+  async plan(): Promise<MaintenanceTurnPlan> {
+    return planMaintenanceTurn(await this.#observe(), false);
   }
 
   /**
    * Grants the next turn, or ends the turn of a server that is gone. The leader calls this, and so
    * does any server that an operator asks. Of two concurrent calls, only one grants a turn.
    */
-  async give(isConfirmed: boolean): Promise<TurnPlan> {
+  async give(isConfirmed: boolean): Promise<MaintenanceTurnPlan> {
     const { admin, log } = this.#options;
     const observed = await this.#observe();
     const { snapshot, roster } = observed;
-    const plan = planTurn(observed, isConfirmed);
+    const plan = planMaintenanceTurn(observed, isConfirmed);
     if (plan.type === 'end' && snapshot.serverTurn !== null)
       await admin.turns.end(snapshot.serverTurn);
     if (plan.type !== 'give') return plan;
@@ -96,7 +96,7 @@ export class MaintenanceTurns {
   }
 
   /** Does the maintenance. Returns an error message, or null if it succeeded or was skipped. */
-  async #work(turn: ServerTurn, signal: AbortSignal): Promise<string | null> {
+  async #work(turn: MaintenanceTurn, signal: AbortSignal): Promise<string | null> {
     const { local, clock, log, report, settleMs } = this.#options;
     const { work, isConfirmed, modRevision } = turn;
     // An earlier musterd may have begun the work, so wait until the member is back.
@@ -109,7 +109,7 @@ export class MaintenanceTurns {
     // Check the turn again, because it may be stale if this musterd was stopped meanwhile.
     const observed = await this.#observe(modRevision);
     if (observed.snapshot.serverTurn?.modRevision !== modRevision) return null;
-    if (judgeTurn(observed, turn, isConfirmed).type !== 'give') return null;
+    if (evaluateMaintenanceTurn(observed, turn, isConfirmed).type !== 'give') return null;
     if (!(await this.#resign(observed))) return null;
     signal.throwIfAborted();
     log.info({ work }, 'maintaining the etcd of this server');

@@ -1,6 +1,6 @@
 import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
 import type { Clock, Log } from '@muster/core';
-import type { Departure, EtcdAdmin, Registry, Roster } from '@muster/registry';
+import type { DepartureStep, EtcdAdmin, Registry, Roster } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 
 interface DepartureParts {
@@ -28,7 +28,7 @@ export async function processLeaveRequests(parts: DepartureParts, roster: Roster
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
-async function serve(parts: DepartureParts, machine: string, step: Departure): Promise<void> {
+async function serve(parts: DepartureParts, machine: string, step: DepartureStep): Promise<void> {
   const { admin, registry, isManaged, clock, log, signal } = parts;
   const holder = await registry.access.holder(machine);
   const origin = { by: `root@${holder?.hostname ?? machine}`, at: clock.now() };

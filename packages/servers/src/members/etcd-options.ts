@@ -1,10 +1,10 @@
-import { etcdAccess, etcdTlsOf, readEtcdTls } from '@muster/host';
+import { etcdConnectionOf, etcdTlsOf, readEtcdTls } from '@muster/host';
 import type { EtcdLocation } from '@muster/host';
 import type { EtcdOptions } from '@muster/registry';
 
 /** Returns the endpoints and TLS material with which this machine connects to etcd. */
 export async function readEtcdOptions(cluster: EtcdLocation, state: string): Promise<EtcdOptions> {
-  const access = etcdAccess(cluster, state);
+  const access = etcdConnectionOf(cluster, state);
   const paths = etcdTlsOf(access);
   const { endpoints } = access;
   return paths === null ? { endpoints } : { endpoints, tls: await readEtcdTls(paths) };

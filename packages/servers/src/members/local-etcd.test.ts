@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bracketed } from '../../../host/src/config/membership.ts';
+import { bracketIpv6 } from '../../../host/src/config/membership.ts';
 import { LocalEtcd } from './local-etcd.ts';
 
 test('setting data aside keeps what was set aside before', async () => {
@@ -32,7 +32,7 @@ test.each([
   const textAt = async (address: string): Promise<string> => {
     await rm(path, { force: true });
     await etcd.configure({ name: 'a', address, peers: ['https://10.0.0.11:7452'], token: 't' });
-    const own = `ETCD_MAX_WALS=7\nETCD_LISTEN_METRICS_URLS=http://${bracketed(address)}:2381\n`;
+    const own = `ETCD_MAX_WALS=7\nETCD_LISTEN_METRICS_URLS=http://${bracketIpv6(address)}:2381\n`;
     return (await readFile(path, 'utf8')) + own;
   };
   const wanted = await textAt(to);

@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
-  bracketed,
+  bracketIpv6,
   readFileIfPresent,
   systemctl,
   tlsPaths,
-  urlOf,
+  serviceUrl,
   writeFileAtomically,
 } from '@muster/host';
 import { installedEtcdVersion, minorVersionOf } from './etcd-version.ts';
@@ -76,7 +76,7 @@ export class LocalEtcd {
   async setAddress(address: string): Promise<void> {
     const [text, former] = [await readFileIfPresent(this.#environment), await this.address()];
     if (text === null || former === null) return;
-    const changed = text.replaceAll(`//${bracketed(former)}:`, `//${bracketed(address)}:`);
+    const changed = text.replaceAll(`//${bracketIpv6(former)}:`, `//${bracketIpv6(address)}:`);
     await writeFileAtomically(this.#environment, changed, 0o600);
   }
 
@@ -133,11 +133,11 @@ function etcdVariables(state: string, setup: EtcdMemberConfig, version: string |
   return {
     NAME: name,
     DATA_DIR: join(state, 'etcd/data'),
-    LISTEN_CLIENT_URLS: urlOf(address, 'etcd'),
-    ADVERTISE_CLIENT_URLS: urlOf(address, 'etcd'),
-    LISTEN_PEER_URLS: urlOf(address, 'peers'),
-    INITIAL_ADVERTISE_PEER_URLS: urlOf(address, 'peers'),
-    INITIAL_CLUSTER: [`${name}=${urlOf(address, 'peers')}`, ...others].join(','),
+    LISTEN_CLIENT_URLS: serviceUrl(address, 'etcd'),
+    ADVERTISE_CLIENT_URLS: serviceUrl(address, 'etcd'),
+    LISTEN_PEER_URLS: serviceUrl(address, 'peers'),
+    INITIAL_ADVERTISE_PEER_URLS: serviceUrl(address, 'peers'),
+    INITIAL_CLUSTER: [`${name}=${serviceUrl(address, 'peers')}`, ...others].join(','),
     INITIAL_CLUSTER_STATE: setup.isNew === true ? 'new' : 'existing',
     INITIAL_CLUSTER_TOKEN: token,
     ...etcdSecuritySettings(state, version),

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '@muster/core';
-import { turnHolder } from '@muster/core/recovery';
+import { serverInMaintenance } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry, Roster, Server } from '@muster/registry';
 import {
@@ -107,7 +107,7 @@ export class EtcdMemberReconciler {
     const { machines, maintenance } = (await this.#options.registry.units.cluster()).snapshot();
     return servers.filter(
       ({ machine }) =>
-        machine === turnHolder(turn) ||
+        machine === serverInMaintenance(turn) ||
         machines.get(machine)?.isShuttingDown === true ||
         maintenance.get(machine)?.task?.state === 'rebooting',
     );

@@ -1,11 +1,11 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readFileIfPresent, tlsPaths, writeFileAtomically } from '@muster/host';
-import type { Credentials } from '@muster/protocol';
-import { createKey, expiryOf } from '@muster/trust';
+import type { IssuedCertificates } from '@muster/protocol';
+import { createKey, certificateExpiryOf } from '@muster/trust';
 
 /** Returns the private key of this machine, and creates it if there is none. */
-export async function ownKey(state: string): Promise<string> {
+export async function ensureMachineKey(state: string): Promise<string> {
   const path = tlsPaths(state, 'api').key;
   const stored = await readFileIfPresent(path);
   if (stored !== null) return stored;
@@ -16,7 +16,10 @@ export async function ownKey(state: string): Promise<string> {
 }
 
 /** Writes this machine's certificates. etcd needs no restart: it reads them for each connection. */
-export async function saveCertificates(state: string, credentials: Credentials): Promise<void> {
+export async function saveCertificates(
+  state: string,
+  credentials: IssuedCertificates,
+): Promise<void> {
   for (const use of ['etcd', 'api'] as const) {
     const texts = use === 'api' ? credentials : credentials.etcd;
     if (texts === undefined) continue;
@@ -27,8 +30,8 @@ export async function saveCertificates(state: string, credentials: Credentials):
 }
 
 /** Returns an error message if the certificate of this machine has expired, or else null. */
-export async function expiryProblem(state: string, now: number): Promise<string | null> {
-  const end = expiryOf(await readFile(tlsPaths(state, 'api').cert, 'utf8'));
+export async function checkCertificateExpiry(state: string, now: number): Promise<string | null> {
+  const end = certificateExpiryOf(await readFile(tlsPaths(state, 'api').cert, 'utf8'));
   if (now < end) return null;
   const day = new Date(end).toISOString().slice(0, 10);
   return `the certificate of this machine expired on ${day}; run musterctl join again, with a new token`;

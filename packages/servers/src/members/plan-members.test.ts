@@ -1,5 +1,5 @@
 import type { Server } from '@muster/registry';
-import { urlOf } from '../../../host/src/config/membership.ts';
+import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { etcdEndpointAddresses, planMemberChange, resetStaleReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
@@ -11,7 +11,7 @@ function changesFor(words: string): string {
   const specs = words
     .split(' ')
     .map((word, i) => ({ id: `${i + 1}`, has: (text: string) => word.includes(text) }));
-  const peerUrlOf = (id: string): string => urlOf(`10.0.0.${id}`, 'peers');
+  const peerUrlOf = (id: string): string => serviceUrl(`10.0.0.${id}`, 'peers');
   const departures = new Map(
     specs.filter(({ has }) => has('leaving')).map(({ id }) => [id, 'remove' as const]),
   );
@@ -97,7 +97,7 @@ test('restored data gives no learner to a server that has not said again that it
     const flags = { isReady: true, isEndpoint: id === '1', lostMember: null };
     return { machine: id, hostname: id, address: `10.0.0.${id}`, ...flags };
   });
-  const peerUrl = urlOf('10.0.0.1', 'peers');
+  const peerUrl = serviceUrl('10.0.0.1', 'peers');
   const members = [
     { id: '1', peerUrl, clientUrl: 'url', isLearner: false, answers: true, isOverdue: false },
   ];

@@ -1,4 +1,4 @@
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
 
 export const maxVoters = 5;
@@ -22,7 +22,7 @@ export function findEtcdMember<Member extends RaftMember>(
   { address }: Pick<Server, 'address'>,
   members: readonly Member[],
 ): Member | undefined {
-  return members.find(({ peerUrl }) => peerUrl === urlOf(address, 'peers'));
+  return members.find(({ peerUrl }) => peerUrl === serviceUrl(address, 'peers'));
 }
 
 type DesiredMembers = Pick<Roster, 'servers' | 'departures'>;
@@ -60,7 +60,7 @@ export function planMemberChange(
   if (needsVoter && learner !== undefined && isReliable(learner)) step = change('promote', learner);
   else if (leaver !== undefined && staying > 0) step = change('remove', leaver);
   else if (learner === undefined && waiting !== undefined) {
-    step = { type: 'add', peerUrl: urlOf(waiting.address, 'peers') };
+    step = { type: 'add', peerUrl: serviceUrl(waiting.address, 'peers') };
   } else if (learner !== undefined && needsVoter) step = { type: 'wait' };
   return step.type === 'rest' || voters.every(isReliable) ? step : { type: 'wait' };
 }

@@ -3,13 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { renewCertificate } from '@muster/client';
 import type { MachineRole } from '@muster/core';
-import { beginningOf, createAuthorities, expiryOf, issue, readAuthorities } from '@muster/trust';
+import {
+  certificateStartOf,
+  createAuthorities,
+  certificateExpiryOf,
+  issueCertificates,
+  readAuthorities,
+} from '@muster/trust';
 import { TrustedCluster } from '../../../api/src/testing/trusted-cluster.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { tlsPaths } from '../../../host/src/config/membership.ts';
 import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
 import { readApiTls } from '../../../host/src/config/tls-files.ts';
-import { ownKey, saveCertificates } from './own-certificates.ts';
+import { ensureMachineKey, saveCertificates } from './own-certificates.ts';
 import { renewCertificatesIfDue } from './renew-certificates.ts';
 
 const dayMs = 24 * 3_600_000;
@@ -30,20 +36,22 @@ afterEach(async () => {
 const certificates = (): string[] =>
   (['api', 'etcd'] as const).map((use) => readFileSync(tlsPaths(state, use).cert, 'utf8'));
 const areValid = (): boolean =>
-  certificates().every((cert) => beginningOf(cert) <= Date.now() && Date.now() < expiryOf(cert));
+  certificates().every(
+    (cert) => certificateStartOf(cert) <= Date.now() && Date.now() < certificateExpiryOf(cert),
+  );
 
 /** Gives the machine the certificates that the last release issues when its clock is ahead. */
 async function enrol(as: MachineRole, aheadMs: number, { isForeign = false } = {}): Promise<void> {
   role = as;
   const { access } = cluster.registry;
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   const { ca } = await cluster.enrol(role, id, key);
   const before = await access.holder(id);
   if (before === null) throw new Error('it has not joined');
   const holder = { ...before, expiresAt: before.expiresAt + aheadMs };
   await access.writeHolder(holder);
   const signers = isForeign ? await createAuthorities('m1', 0) : await readAuthorities(access);
-  const issued = await issue(signers, holder, { publicKey: publicKeyOf(key) });
+  const issued = await issueCertificates(signers, holder, { publicKey: publicKeyOf(key) });
   await saveCertificates(state, { ...issued, ca, servers: [] });
 }
 

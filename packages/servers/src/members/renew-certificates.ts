@@ -5,7 +5,13 @@ import type { AccessRegistry, Authority } from '@muster/core';
 import { ConflictError } from '@muster/core';
 import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { backdate, beginningOf, fingerprintOf, isImprovement, isRenewalDue } from '@muster/trust';
+import {
+  backdateCertificate,
+  certificateStartOf,
+  fingerprintOf,
+  isBetterCertificate,
+  isRenewalDue,
+} from '@muster/trust';
 import { LocalEtcd } from './local-etcd.ts';
 import { saveCertificates } from './own-certificates.ts';
 
@@ -32,7 +38,7 @@ export async function renewCertificatesIfDue(renewal: Renewal): Promise<boolean>
   for (const use of ['etcd', 'api'] as const) {
     const cert = await readFile(tlsPaths(state, use).cert, 'utf8');
     if (isRenewalDue(cert, now)) due.push(use);
-    isEarly ||= now < beginningOf(cert);
+    isEarly ||= now < certificateStartOf(cert);
   }
   if (due.length === 0) return false;
   if (isEarly && membership.role === 'server' && (await signAgain(renewal, due))) return true;
@@ -49,7 +55,7 @@ async function askServers({ state, servers, now }: Renewal, due: readonly Use[])
     try {
       const credentials = await renewCertificate({ servers: [url], tls });
       const renewed = { api: credentials.cert, etcd: credentials.etcd?.cert ?? former.etcd };
-      if (due.some((use) => isImprovement(renewed[use], former[use], now))) {
+      if (due.some((use) => isBetterCertificate(renewed[use], former[use], now))) {
         return await saveCertificates(state, credentials);
       }
       failure = new ConflictError(
@@ -72,9 +78,9 @@ async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolea
   for (const use of uses) {
     const paths = tlsPaths(state, use);
     const ca = await readFile(paths.ca, 'utf8');
-    const authority = now < beginningOf(ca) ? null : await authorityOf(renewal, use, ca);
+    const authority = now < certificateStartOf(ca) ? null : await authorityOf(renewal, use, ca);
     if (authority === null) return false;
-    const cert = await backdate(authority, await readFile(paths.cert, 'utf8'), now);
+    const cert = await backdateCertificate(authority, await readFile(paths.cert, 'utf8'), now);
     await writeFileAtomically(paths.cert, cert, 0o600);
   }
   return true;

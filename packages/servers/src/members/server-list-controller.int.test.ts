@@ -1,5 +1,5 @@
 // needs: packaged-etcd
-import { MemoryKnownStore, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, openRegistryOn } from '@muster/registry';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
@@ -23,7 +23,7 @@ test('a server checks the store before it says there that it is ready', async ()
         ...common,
         prefix: membership.prefix,
         machineId,
-        knownStore: new MemoryKnownStore(),
+        knownStore: new MemoryIdentityStore(),
         objection: async () => objection,
       });
       const loop = new ServerListController({

@@ -9,17 +9,22 @@ import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { Authorities } from '@muster/core';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import { createAuthorities, expiryOf, foundCluster, issueFirstServer } from '@muster/trust';
-import { MemoryKnownStore, silentLog } from '../../../registry/src/fake-registry.ts';
+import {
+  createAuthorities,
+  certificateExpiryOf,
+  storeClusterAuthorities,
+  issueFirstServer,
+} from '@muster/trust';
+import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
-import { tlsPaths, urlOf } from '../../../host/src/config/membership.ts';
+import { tlsPaths, serviceUrl } from '../../../host/src/config/membership.ts';
 import type { Membership } from '../../../host/src/config/membership.ts';
-import { readFacts } from '../../../host/src/machine/facts.ts';
+import { readSystemFacts } from '../../../host/src/machine/facts.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';
 import { readEtcdOptions } from './etcd-options.ts';
 import { LocalEtcd } from './local-etcd.ts';
-import { ownKey, saveCertificates } from './own-certificates.ts';
+import { ensureMachineKey, saveCertificates } from './own-certificates.ts';
 
 /** A single server as `init` makes it. Only musterd's clock is wrong: etcd and TLS have the true time. */
 
@@ -30,12 +35,12 @@ const dayMs = 24 * 3_600_000;
 const address = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`;
 const directory = mkdtempSync(join(tmpdir(), 'muster-clock-'));
 const state = join(directory, 'state');
-let server: Parameters<typeof foundCluster>[2];
+let server: Parameters<typeof storeClusterAuthorities>[2];
 let authorities: Authorities;
 let etcd: ChildProcess;
 let daemon: TestDaemon | null = null;
 
-const expiry = (): number => expiryOf(readFileSync(tlsPaths(state, 'api').cert, 'utf8'));
+const expiry = (): number => certificateExpiryOf(readFileSync(tlsPaths(state, 'api').cert, 'utf8'));
 
 async function issueAt(now: number): Promise<void> {
   await saveCertificates(state, await issueFirstServer(authorities, { ...server, now }));
@@ -59,7 +64,7 @@ async function expectToWork(musterd: TestDaemon): Promise<void> {
   expect(await root.units()).toEqual([]);
   const { ca, cert } = await issueFirstServer(authorities, { ...server, now: Date.now() });
   const tls = { ca, cert, key: server.key };
-  const remote = createApiClient({ endpoint: urlOf(address, 'api'), tls });
+  const remote = createApiClient({ endpoint: serviceUrl(address, 'api'), tls });
   expect(await remote.version()).toHaveProperty('role', 'server');
 }
 
@@ -68,9 +73,9 @@ const isRenewal = ({ msg }: { msg: string }): boolean =>
 
 beforeAll(async () => {
   mkdirSync(state);
-  const { id } = await readFacts(address);
+  const { id } = await readSystemFacts(address);
   const origin = { by: 'root', at: Date.now() };
-  server = { key: await ownKey(state), machine: { id, hostname: 'm1', address }, origin };
+  server = { key: await ensureMachineKey(state), machine: { id, hostname: 'm1', address }, origin };
   // The clock was ahead when the authorities were made, too.
   authorities = await createAuthorities('m1', Date.now() + 200 * dayMs);
   await issueAt(Date.now());
@@ -79,10 +84,10 @@ beforeAll(async () => {
   etcd = spawn('sh', ['-c', script], { cwd: state, stdio: 'ignore' });
   const cluster = { prefix: '/muster', servers: [address], etcd: null };
   const { store } = openEtcdAdmin({ ...cluster, ...(await readEtcdOptions(cluster, state)) });
-  const parts = { clock: realClock(), log: silentLog(), knownStore: new MemoryKnownStore() };
+  const parts = { clock: realClock(), log: silentLog(), knownStore: new MemoryIdentityStore() };
   const registry = openRegistryOn(store, { ...cluster, ...parts, machineId: id });
   await new Promise<void>((resolve) => registry.agent.onChange(resolve));
-  await foundCluster(registry.access, authorities, server);
+  await storeClusterAuthorities(registry.access, authorities, server);
   await registry.close();
   const membership: Membership = { ...cluster, role: 'server', machine: id, address, by: 'init' };
   await writeMembership(state, membership);

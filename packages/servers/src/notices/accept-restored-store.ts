@@ -1,11 +1,11 @@
 import type { StoreIdentityRecord } from '@muster/core';
-import type { RestoreMark } from '@muster/core/recovery';
+import type { RestoreIdentity } from '@muster/core/recovery';
 import { StoreIdentityFile } from '@muster/host';
-import { actedOnOf } from '@muster/registry';
+import { lastActedOnRevision } from '@muster/registry';
 
 interface RestoredStore {
   readonly clusterId: string;
-  readonly restore: RestoreMark;
+  readonly restore: RestoreIdentity;
 }
 
 /**
@@ -29,6 +29,6 @@ export function storeIdentityAfterRestore(
     revision: firstRevision - 1,
     acceptedAt: firstRevision,
     restore: { id, firstRevision },
-    actedOn: same === null ? 0 : actedOnOf(same),
+    actedOn: same === null ? 0 : lastActedOnRevision(same),
   };
 }

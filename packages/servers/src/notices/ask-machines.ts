@@ -4,12 +4,12 @@ import type { PeerCertificate } from 'node:tls';
 import type { TlsMaterial } from '@muster/api';
 import { ApiError, createApiClient, isTooOld } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { forEachLimited, generationOf, linkSignals, parseRecord } from '@muster/core';
-import type { Fields, MachineRole } from '@muster/core';
-import { noticeOutcomes } from '@muster/core/recovery';
-import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
+import { forEachLimited, generationFromSerial, linkSignals, parseRecord } from '@muster/core';
+import type { JsonFields, MachineRole } from '@muster/core';
+import { restoreNoticeOutcomes } from '@muster/core/recovery';
+import type { RestoreNoticeOutcome, SignedRestoreNotice, StoreReport } from '@muster/core/recovery';
 import { readHealth } from '@muster/registry';
-import { anyMachineName, serverUrl } from '@muster/trust';
+import { anyMachineDnsName, serverUrl } from '@muster/trust';
 import type { VerifiedNotice } from './notice-files.ts';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
@@ -81,13 +81,13 @@ export async function fetchStoreReport(
 /** Sends a restore notice. Returns null if the machine does not respond or rejects the request. */
 export async function sendRestoreNotice(
   address: string,
-  notice: SignedNotice,
+  notice: SignedRestoreNotice,
   options: MachineCallOptions,
-): Promise<NoticeOutcome | null> {
+): Promise<RestoreNoticeOutcome | null> {
   const { signal, unlink } = callSignal(options);
   try {
     const text = await clientFor(address, options).sendNotice(notice, signal);
-    const parsed = parseRecord(text, (f) => f.oneOf('outcome', noticeOutcomes));
+    const parsed = parseRecord(text, (f) => f.oneOf('outcome', restoreNoticeOutcomes));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;
@@ -109,20 +109,20 @@ function clientFor(
   const check = (_: string, cert: PeerCertificate): Error | undefined => {
     const { CN, OU } = cert.subject;
     const role = OU === 'server' ? 'server' : 'worker';
-    const error = checkServerIdentity(anyMachineName, cert);
-    const generation = generationOf(cert.serialNumber);
+    const error = checkServerIdentity(anyMachineDnsName, cert);
+    const generation = generationFromSerial(cert.serialNumber);
     if (error === undefined) onCallee?.({ machine: String(CN), role, generation });
     return error;
   };
   return createApiClient({
     endpoint: serverUrl(address, port),
     user: 'musterd',
-    tls: { ...tls, servername: anyMachineName, checkServerIdentity: check },
+    tls: { ...tls, servername: anyMachineDnsName, checkServerIdentity: check },
   });
 }
 
-function readReport(f: Fields, callee: Callee, ca: string): MachineStoreReport {
-  const part = <T>(name: string, read: (fields: Fields) => T): T | null =>
+function readReport(f: JsonFields, callee: Callee, ca: string): MachineStoreReport {
+  const part = <T>(name: string, read: (fields: JsonFields) => T): T | null =>
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));
   const notice = signed && verifyRestoreNotice(signed, ca);

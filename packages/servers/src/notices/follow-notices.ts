@@ -1,11 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Mutex } from '@muster/core';
 import type { Log, StoreIdentityRecord } from '@muster/core';
-import { isSameStore, judgeNotice } from '@muster/core/recovery';
-import type { Follower, NoticeOutcome, StoreState } from '@muster/core/recovery';
+import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery';
+import type {
+  RestoreNoticeRecipient,
+  RestoreNoticeOutcome,
+  StoreState,
+} from '@muster/core/recovery';
 import { readMembership, writeMembership } from '@muster/host';
 import type { Membership, StoreIdentityFile } from '@muster/host';
-import { actedOnOf } from '@muster/registry';
+import { lastActedOnRevision } from '@muster/registry';
 import { storeIdentityAfterRestore } from './accept-restored-store.ts';
 import { restoreNoticeFile, stepDownMarkerFile, steppedDownMessage } from './notice-files.ts';
 import type { VerifiedNotice } from './notice-files.ts';
@@ -46,7 +50,9 @@ export class RestoreNoticeHandler {
   }
 
   /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
-  async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: VerifiedNotice | null }> {
+  async facts(): Promise<
+    Omit<RestoreNoticeRecipient, 'store'> & { readonly notice: VerifiedNotice | null }
+  > {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
       const own = await restoreNoticeFile(state).load();
@@ -60,12 +66,12 @@ export class RestoreNoticeHandler {
     const restore = known?.restore ?? null;
     const own = this.#own;
     const isCurrent =
-      own?.cluster === known?.clusterId && isSameStore(own?.restore ?? null, restore);
+      own?.cluster === known?.clusterId && isSameRestore(own?.restore ?? null, restore);
     return {
       role: membership.role,
       cluster: known?.clusterId ?? null,
       restore,
-      revision: known === null ? 0 : actedOnOf(known),
+      revision: known === null ? 0 : lastActedOnRevision(known),
       notice: this.#steppedDownFor ?? (isCurrent ? own : null),
       // If the saved notice is about another store, an operator has made this machine leave that.
       left: isCurrent ? null : (own?.restore ?? null),
@@ -73,14 +79,15 @@ export class RestoreNoticeHandler {
   }
 
   /** Queues a notice. `store` is called only when it is processed, so its result is current. */
-  take(notice: VerifiedNotice, store: () => StoreState): Promise<NoticeOutcome> {
+  take(notice: VerifiedNotice, store: () => StoreState): Promise<RestoreNoticeOutcome> {
     return this.#mutex.run(() => this.#take(notice, store));
   }
 
-  async #take(notice: VerifiedNotice, storeState: () => StoreState): Promise<NoticeOutcome> {
+  async #take(notice: VerifiedNotice, storeState: () => StoreState): Promise<RestoreNoticeOutcome> {
     const facts = await this.facts();
     const store = storeState();
-    const outcome = this.#handedOver === null ? judgeNotice(notice, { ...facts, store }) : 'unsure';
+    const outcome =
+      this.#handedOver === null ? evaluateRestoreNotice(notice, { ...facts, store }) : 'unsure';
     if (outcome === 'follow') await this.#follow(notice);
     else if (outcome === 'step-down') await this.#stepDown(notice);
     else if (outcome === 'update') await this.#update(notice, facts.notice, store);

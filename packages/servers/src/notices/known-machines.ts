@@ -2,8 +2,8 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isMachineRole, parseRecord } from '@muster/core';
-import type { Holder, Machine } from '@muster/core';
-import { hostOf, StateFile } from '@muster/host';
+import type { Identity, Machine } from '@muster/core';
+import { certificateHostOfUrl, StateFile } from '@muster/host';
 
 export interface MachineAddress {
   readonly id: string;
@@ -15,13 +15,13 @@ export interface MachineAddress {
  * @param present - the presence records, which are the only source of a worker's address
  */
 export function lastKnownAddresses(
-  holders: Iterable<Holder>,
+  holders: Iterable<Identity>,
   present: Iterable<Pick<Machine, 'id' | 'apiUrl'>> = [],
   before: readonly MachineAddress[] = [],
 ): MachineAddress[] {
   const latest = new Map(before.map(({ id, address }) => [id, address]));
   for (const { id, apiUrl } of present) {
-    if (apiUrl !== null && URL.canParse(apiUrl)) latest.set(id, hostOf(apiUrl));
+    if (apiUrl !== null && URL.canParse(apiUrl)) latest.set(id, certificateHostOfUrl(apiUrl));
   }
   return [...holders]
     .filter(({ role, revoked }) => isMachineRole(role) && revoked === undefined)

@@ -1,14 +1,14 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Notice, SignedNotice } from '@muster/core/recovery';
-import { isRecord, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
+import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
+import { isJsonObject, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */
-export type VerifiedNotice = Notice & { readonly signed: SignedNotice };
+export type VerifiedNotice = RestoreNotice & { readonly signed: SignedRestoreNotice };
 
 class NoticeFile {
-  readonly #file: StateFile<SignedNotice>;
+  readonly #file: StateFile<SignedRestoreNotice>;
   readonly #state: string;
 
   constructor(state: string, name: string) {
@@ -52,21 +52,21 @@ export function stepDownMarkerFile(state: string): NoticeFile {
   return new NoticeFile(state, 'etcd/stepped-down.json');
 }
 
-export function steppedDownMessage({ servers: [address = 'ADDRESS'] }: Notice): string {
+export function steppedDownMessage({ servers: [address = 'ADDRESS'] }: RestoreNotice): string {
   return `the cluster was restored without this server, so its etcd is stopped; run "musterctl join ${address}" here`;
 }
 
 /** Returns null unless the CA of this machine's cluster has signed the notice. */
 export async function verifyNoticeWithLocalCa(
   state: string,
-  signed: SignedNotice,
+  signed: SignedRestoreNotice,
 ): Promise<VerifiedNotice | null> {
   const notice = verifyRestoreNotice(signed, await readFile(tlsPaths(state, 'api').ca, 'utf8'));
   return notice && { ...notice, signed };
 }
 
-function parseSigned(value: unknown): SignedNotice | null {
-  if (!isRecord(value)) return null;
+function parseSigned(value: unknown): SignedRestoreNotice | null {
+  if (!isJsonObject(value)) return null;
   const { text, signature } = value;
   return typeof text === 'string' && typeof signature === 'string' ? { text, signature } : null;
 }

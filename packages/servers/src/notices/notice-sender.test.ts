@@ -1,5 +1,5 @@
-import type { Holder } from '@muster/core';
-import type { NoticeOutcome } from '@muster/core/recovery';
+import type { Identity } from '@muster/core';
+import type { RestoreNoticeOutcome } from '@muster/core/recovery';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { answerOf, noticeNumber } from '../testing/machine-answers.ts';
 import type { MachineStoreReport } from './ask-machines.ts';
@@ -7,7 +7,7 @@ import { lastKnownAddresses } from './known-machines.ts';
 import { RestoreNoticeSender } from './notice-sender.ts';
 
 const notice = noticeNumber(1);
-const holderOf = (name: string, changes: Partial<Holder> = {}): Holder => ({
+const holderOf = (name: string, changes: Partial<Identity> = {}): Identity => ({
   name,
   role: 'worker',
   generation: 1,
@@ -26,7 +26,7 @@ const holders = new Map([holderOf('w'), holderOf('out', revoked)].map((h) => [h.
 let clock: VirtualClock;
 let sender: RestoreNoticeSender;
 let answers: Map<string, MachineStoreReport | 'older'>;
-let outcome: NoticeOutcome;
+let outcome: RestoreNoticeOutcome;
 
 beforeEach(() => {
   clock = new VirtualClock();

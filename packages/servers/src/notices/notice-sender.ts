@@ -1,7 +1,7 @@
-import type { Clock, Holder } from '@muster/core';
+import type { Clock, Identity } from '@muster/core';
 import { forEachLimited, isRevoked } from '@muster/core';
-import { isSameStore } from '@muster/core/recovery';
-import type { Notice, NoticeOutcome, Stray } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery';
+import type { RestoreNotice, RestoreNoticeOutcome, StrayMachine } from '@muster/core/recovery';
 import { maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineStoreReport } from './ask-machines.ts';
 import { isEquivalentNotice } from './follow-notices.ts';
@@ -14,12 +14,12 @@ interface Round {
   readonly absent: readonly string[] | null;
   /** The addresses that need no poll: this machine's, and those of machines that have returned. */
   readonly back: ReadonlySet<string>;
-  readonly holders: ReadonlyMap<string, Holder>;
+  readonly holders: ReadonlyMap<string, Identity>;
 }
 
 interface NoticeCalls {
   readonly ask: (address: string) => Promise<MachineStoreReport | 'older' | null>;
-  readonly send: (address: string, notice: VerifiedNotice) => Promise<NoticeOutcome | null>;
+  readonly send: (address: string, notice: VerifiedNotice) => Promise<RestoreNoticeOutcome | null>;
 }
 
 interface Target {
@@ -27,7 +27,7 @@ interface Target {
   isSilent: boolean;
   /** The machine uses this store although it has no presence, as one without an agent does. */
   isSettled: boolean;
-  stray: (Stray & { readonly seenAt: number }) | null;
+  stray: (StrayMachine & { readonly seenAt: number }) | null;
 }
 
 const settledMs = 300_000;
@@ -67,9 +67,9 @@ export class RestoreNoticeSender {
   }
 
   /** Returns the machines recently found unable to follow the restore, `two-clusters` first. */
-  strays(): Stray[] {
+  strays(): StrayMachine[] {
     const since = this.#clock.monotonic() - strayTtlMs;
-    const rank = ({ reason }: Stray): number => (reason === 'two-clusters' ? 0 : 1);
+    const rank = ({ reason }: StrayMachine): number => (reason === 'two-clusters' ? 0 : 1);
     return [...this.#targets.values()]
       .flatMap(({ stray }) => (stray !== null && stray.seenAt > since ? [stray] : []))
       .map(({ reason, address }) => ({ reason, address }))
@@ -90,7 +90,8 @@ export class RestoreNoticeSender {
       const reason = answer === 'older' ? answer : strayReason(answer, round);
       target.stray = reason && { reason, address, seenAt: now };
       if (answer === 'older') return;
-      target.isSettled = answer.isStoreWorking && isSameStore(answer.restore, round.notice.restore);
+      target.isSettled =
+        answer.isStoreWorking && isSameRestore(answer.restore, round.notice.restore);
       if (target.isSettled) return void this.#hints.delete(address);
       if (this.#hints.has(address)) this.hint([address]);
       if (this.hint(hintsIn(answer, round))) isUrgent = true;
@@ -125,8 +126,8 @@ export class RestoreNoticeSender {
 /** Returns why a responding machine does not use this store and cannot follow it, or null. */
 function strayReason(
   answer: MachineStoreReport,
-  { notice, holders }: { readonly notice: Notice; readonly holders: Round['holders'] },
-): Stray['reason'] | null {
+  { notice, holders }: { readonly notice: RestoreNotice; readonly holders: Round['holders'] },
+): StrayMachine['reason'] | null {
   const holder = holders.get(answer.machine) ?? null;
   const isOut = isRevoked(holder, answer.generation);
   // Ignore a revoked worker. A revoked server still matters, because it may run units.
@@ -134,7 +135,7 @@ function strayReason(
   // An empty report means that the machine considers us revoked, so it must use another store.
   if (answer.cluster === null && answer.servers.length === 0) return 'two-clusters';
   if (answer.cluster !== notice.cluster) return null;
-  if (!isSameStore(answer.restore, notice.restore)) {
+  if (!isSameRestore(answer.restore, notice.restore)) {
     if (answer.isStoreWorking) return 'two-clusters';
     if (isOut || notice.restore === null) return null;
     if (answer.revision >= notice.restore.firstRevision) return 'ahead';
@@ -156,6 +157,6 @@ function hintsIn(answer: MachineStoreReport, { holders, back }: Round): string[]
 function hasNotice(answer: MachineStoreReport, notice: VerifiedNotice): boolean {
   const { notice: own, role, restore, servers } = answer;
   if (own === null || !isEquivalentNotice(own, notice)) return false;
-  const hasSteppedDown = role === 'server' && !isSameStore(restore, notice.restore);
+  const hasSteppedDown = role === 'server' && !isSameRestore(restore, notice.restore);
   return hasSteppedDown || servers.some((address) => notice.servers.includes(address));
 }

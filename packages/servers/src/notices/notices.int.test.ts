@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
-import type { Notice } from '@muster/core/recovery';
-import { anyMachineName, createKey, serverUrl } from '@muster/trust';
+import type { RestoreNotice } from '@muster/core/recovery';
+import { anyMachineDnsName, createKey, serverUrl } from '@muster/trust';
 import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { get, oneKey, put } from '../../../registry/src/store/store.ts';
@@ -64,7 +64,7 @@ async function restartAfterExit({ daemon }: Member): Promise<void> {
   await daemon.start();
 }
 
-function noticeOf(changes: Partial<Notice> = {}): Notice {
+function noticeOf(changes: Partial<RestoreNotice> = {}): RestoreNotice {
   const restore = { id: 'r', firstRevision: 1e15, server: fresh.id, isForced: true };
   const at = Date.now();
   return {
@@ -149,7 +149,7 @@ test('both sides show two clusters until one is gone, and no machine changes', a
 
 test('only a right signature and a server make a machine follow, with --force even if its store works', async () => {
   const send = (caller: Member, key: string): Promise<string> => {
-    const tls = { ...caller.tls, servername: anyMachineName };
+    const tls = { ...caller.tls, servername: anyMachineDnsName };
     const client = createApiClient({ endpoint: serverUrl(worker.address), tls });
     return client.sendNotice(signRestoreNotice(noticeOf(), key), new AbortController().signal);
   };

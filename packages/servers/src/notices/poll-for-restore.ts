@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
-import { isSameStore } from '@muster/core/recovery';
-import type { RestoreMark } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery';
+import type { RestoreIdentity } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
 import { fetchStoreReport, maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineCallOptions, MachineStoreReport } from './ask-machines.ts';
@@ -18,7 +18,7 @@ const limitMs = 2000;
  */
 export async function pollForRestoreNotice(
   addresses: readonly string[],
-  own: RestoreMark | null,
+  own: RestoreIdentity | null,
   options: Omit<MachineCallOptions, 'limitMs' | 'signal'>,
 ): Promise<VerifiedNotice | null> {
   const enough = new AbortController();
@@ -41,7 +41,7 @@ export async function pollForRestoreNotice(
  */
 export function selectRestoreNotice(
   answers: readonly MachineStoreReport[],
-  own: RestoreMark | null,
+  own: RestoreIdentity | null,
 ): VerifiedNotice | null {
   if (answers.some((answer) => servesStore(answer, own))) return null;
   const rank = ({ restore }: VerifiedNotice): number => restore?.firstRevision ?? 0;
@@ -51,8 +51,8 @@ export function selectRestoreNotice(
       (each) =>
         each.machine === restore?.server &&
         each.cluster !== null &&
-        isSameStore(each.restore, own) &&
-        isSameStore(each.notice?.restore ?? own, own),
+        isSameRestore(each.restore, own) &&
+        isSameRestore(each.notice?.restore ?? own, own),
     );
   const notices = answers
     .flatMap(({ notice }) => notice ?? [])
@@ -60,8 +60,8 @@ export function selectRestoreNotice(
   return notices.toSorted((a, b) => rank(b) - rank(a) || b.revision - a.revision)[0] ?? null;
 }
 
-function servesStore(answer: MachineStoreReport, own: RestoreMark | null): boolean {
-  return answer.role === 'server' && answer.isStoreWorking && isSameStore(answer.restore, own);
+function servesStore(answer: MachineStoreReport, own: RestoreIdentity | null): boolean {
+  return answer.role === 'server' && answer.isStoreWorking && isSameRestore(answer.restore, own);
 }
 
 /** Records when this server last reached its store, so that a restart of musterd skips the poll. */

@@ -1,19 +1,19 @@
 import type { LocalStore } from '@muster/api';
 import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
-import type { Clock, HolderView, Log } from '@muster/core';
+import type { Clock, IdentityView, Log } from '@muster/core';
 import type {
-  MemberData,
-  NoticeOutcome,
-  SignedNotice,
+  EtcdLogPosition,
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
   StoreReport,
   StoreState,
 } from '@muster/core/recovery';
-import { readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
+import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
 import type { Membership, StoreIdentityFile } from '@muster/host';
-import { hostOf } from '@muster/registry';
+import { hostOfEndpoint } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
-import type { Admission } from './admission.ts';
+import type { MachineAdmission } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
 import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
 import { RestoreNoticeHandler } from './follow-notices.ts';
@@ -31,7 +31,7 @@ export interface RestoreNoticeOptions {
   readonly knownStore: StoreIdentityFile;
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: Admission;
+  readonly admission: MachineAdmission;
   readonly health: LocalServerHealth;
   readonly clock: Clock;
   readonly log: Log;
@@ -65,7 +65,7 @@ export class RestoreNoticeService implements LocalStore {
   readonly #sender: RestoreNoticeSender;
   readonly #lastContact: LastStoreContactFile;
   #hooks: MemberHooks | null = null;
-  #holders: HolderView | null = null;
+  #holders: IdentityView | null = null;
   #loops: readonly ReconcileLoop[] = [];
   #rounds: ReconcileLoop | null = null;
   #asking: Promise<void> | null = null;
@@ -150,14 +150,14 @@ export class RestoreNoticeService implements LocalStore {
       notice: notice?.signed ?? null,
       revision,
       isStoreWorking: this.#storeState() === 'works',
-      servers: admin.store.endpoints.map(hostOf),
+      servers: admin.store.endpoints.map(hostOfEndpoint),
       machines: this.#isServer ? await this.#machines.load() : lastKnownAddresses(holders),
       health: health.current(),
       data,
     };
   }
 
-  async take(signed: SignedNotice): Promise<NoticeOutcome> {
+  async take(signed: SignedRestoreNotice): Promise<RestoreNoticeOutcome> {
     const { state, membership } = this.#options;
     const notice = await verifyNoticeWithLocalCa(state, signed);
     if (notice === null) {
@@ -283,10 +283,12 @@ export class RestoreNoticeService implements LocalStore {
     this.#hasStoppedEtcd = true;
   }
 
-  async #memberData(): Promise<MemberData | null> {
+  async #memberData(): Promise<EtcdLogPosition | null> {
     const { admin, membership, clock } = this.#options;
     if (!this.#isServer || membership.address === null) return null;
-    const request = admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null);
+    const request = admin.maintenance
+      .status(serviceUrl(membership.address, 'etcd'))
+      .catch(() => null);
     const status = await withTimeout(request, statusTimeoutMs, clock);
     if (status === null) return null;
     return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };

@@ -1,6 +1,6 @@
-import type { Clock, HolderView, Machine } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
-import type { Notice, Restore, Stray } from '@muster/core/recovery';
+import type { Clock, IdentityView, Machine } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import type { RestoreNotice, Restore, StrayMachine } from '@muster/core/recovery';
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
@@ -23,7 +23,7 @@ interface RoundOptions {
   readonly isLeading: () => boolean;
   /** Stores the notice on this server, so that it can pass it on to other machines. */
   readonly keep: (notice: VerifiedNotice) => Promise<unknown>;
-  readonly report: (strays: readonly Stray[]) => void;
+  readonly report: (strays: readonly StrayMachine[]) => void;
 }
 
 /** The request timeout. It exceeds the 3 s that an older musterd without etcd needs to refuse. */
@@ -85,7 +85,7 @@ export class NoticeRoundRunner {
   }
 
   /** Whether a worker has just joined and has not yet published its address. */
-  #awaitsAddress(view: HolderView, known: readonly MachineAddress[]): boolean {
+  #awaitsAddress(view: IdentityView, known: readonly MachineAddress[]): boolean {
     const ids = new Set(known.map(({ id }) => id));
     const now = this.#options.clock.now();
     return [...view.holders().values()].some(
@@ -118,7 +118,7 @@ export async function createRestoreNotice(
   const authorities = await registry.access.authorities();
   const known = await registry.identity.known();
   if (authorities === null || known === null) throw new Error('the store has no authorities');
-  const notice: Notice = {
+  const notice: RestoreNotice = {
     cluster: known.clusterId,
     restore: restore && {
       id: restore.id,
@@ -126,7 +126,7 @@ export async function createRestoreNotice(
       server: restore.server,
       isForced: restore.isForced,
     },
-    isHeld: isHeld(restore),
+    isHeld: isRestorePending(restore),
     servers,
     revision,
     at: clock.now(),
@@ -135,7 +135,7 @@ export async function createRestoreNotice(
 }
 
 /** Lists the machines from before the restore. Forgotten servers count, as they may still boot. */
-function oldMachines(restore: Restore | null, view: HolderView): MachineAddress[] {
+function oldMachines(restore: Restore | null, view: IdentityView): MachineAddress[] {
   return (restore?.machines ?? []).flatMap(({ id, role, address }) => {
     const isForgotten = view.holders().get(id)?.revoked !== undefined;
     return address === null || (isForgotten && role === 'worker') ? [] : [{ id, address }];

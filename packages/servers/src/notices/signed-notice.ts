@@ -1,13 +1,13 @@
 import { sign, verify, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { parseRecord } from '@muster/core';
-import type { Notice, SignedNotice } from '@muster/core/recovery';
+import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
 
 /** Is prepended before signing, so that a notice can never be mistaken for a DER certificate. */
 const prefix = 'muster notice 1\n';
 
 /** @param key - the private key of the API's CA, as PEM */
-export function signRestoreNotice(notice: Notice, key: string): SignedNotice {
+export function signRestoreNotice(notice: RestoreNotice, key: string): SignedRestoreNotice {
   const text = JSON.stringify(notice);
   return { text, signature: sign('sha256', Buffer.from(prefix + text), key).toString('base64') };
 }
@@ -16,7 +16,10 @@ export function signRestoreNotice(notice: Notice, key: string): SignedNotice {
  * Returns null unless this CA has signed the notice.
  * @param ca - the certificate of the API's CA, as PEM
  */
-export function verifyRestoreNotice({ text, signature }: SignedNotice, ca: string): Notice | null {
+export function verifyRestoreNotice(
+  { text, signature }: SignedRestoreNotice,
+  ca: string,
+): RestoreNotice | null {
   const { publicKey } = new X509Certificate(ca);
   const signed = Buffer.from(prefix + text);
   if (!verify('sha256', signed, publicKey, Buffer.from(signature, 'base64'))) return null;

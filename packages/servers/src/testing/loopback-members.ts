@@ -9,11 +9,11 @@ import { parseEnv } from 'node:util';
 import type { TlsMaterial } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Authorities, Holder, MachineRole } from '@muster/core';
+import type { Authorities, Identity, MachineRole } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
-import { certificateLifeMs, createAuthorities, etcdUserOf, issue } from '@muster/trust';
+import { certificateLifeMs, createAuthorities, etcdUserOf, issueCertificates } from '@muster/trust';
 import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
 import { encodeCluster } from '../../../registry/src/records/codec.ts';
 import { keysOf } from '../../../registry/src/records/keys.ts';
@@ -22,13 +22,13 @@ import { put } from '../../../registry/src/store/store.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
-import { urlOf } from '../../../host/src/config/membership.ts';
+import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { acceptRestoredStore } from '../notices/accept-restored-store.ts';
 import { fetchStoreReports } from '../notices/ask-machines.ts';
 import type { MachineStoreReport } from '../notices/ask-machines.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
-import { ownKey, saveCertificates } from '../members/own-certificates.ts';
+import { ensureMachineKey, saveCertificates } from '../members/own-certificates.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';
 
@@ -41,7 +41,7 @@ export interface Member {
   readonly id: string;
   readonly address: string;
   readonly state: string;
-  readonly holder: Holder;
+  readonly holder: Identity;
   readonly tls: TlsMaterial;
   readonly daemon: TestDaemon;
   readonly client: ApiClient;
@@ -82,8 +82,8 @@ export class LoopbackMembers {
     const directory = join(this.#directory, address);
     const state = join(directory, 'state');
     mkdirSync(state, { recursive: true, mode: 0o700 });
-    const key = await ownKey(state);
-    const holder: Holder = {
+    const key = await ensureMachineKey(state);
+    const holder: Identity = {
       name: id,
       role,
       generation: 1,
@@ -95,7 +95,9 @@ export class LoopbackMembers {
       token: null,
       modRevision: 0,
     };
-    const issued = await issue(this.#authorities, holder, { publicKey: publicKeyOf(key) });
+    const issued = await issueCertificates(this.#authorities, holder, {
+      publicKey: publicKeyOf(key),
+    });
     await saveCertificates(state, { ...issued, servers: [] });
     const servers = [server?.address ?? address];
     await writeMembership(state, {
@@ -220,7 +222,7 @@ export class LoopbackMembers {
     const copy = join(state, 'copy.db');
     writeFileSync(copy, readFileSync(new LocalEtcd(state).database));
     rmSync(join(state, 'etcd/data'), { recursive: true });
-    const peer = urlOf(address, 'peers');
+    const peer = serviceUrl(address, 'peers');
     const member = [
       `--name=${id}`,
       `--initial-cluster=${id}=${peer}`,

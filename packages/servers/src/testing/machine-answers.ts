@@ -1,9 +1,9 @@
-import type { Notice } from '@muster/core/recovery';
+import type { RestoreNotice } from '@muster/core/recovery';
 import type { MachineStoreReport } from '../notices/ask-machines.ts';
 import type { VerifiedNotice } from '../notices/notice-files.ts';
 
 /** The notice of the restore with this number, which has made `s<number>` the server. */
-export function noticeNumber(number: number, changes: Partial<Notice> = {}): VerifiedNotice {
+export function noticeNumber(number: number, changes: Partial<RestoreNotice> = {}): VerifiedNotice {
   const firstRevision = 1000 * number;
   return {
     cluster: 'c',

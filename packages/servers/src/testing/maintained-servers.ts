@@ -8,20 +8,26 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@muster/core';
 import type { ClusterView, Log } from '@muster/core';
-import type { DueMaintenance, ServerSurvey } from '@muster/core/recovery';
-import { hostOf, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type { AskedMember, EtcdAdmin, MemberStatus, RaftMember, Registry } from '@muster/registry';
+import type { DueEtcdMaintenance, ServerSurvey } from '@muster/core/recovery';
+import { hostOfEndpoint, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type {
+  SurveyedMember,
+  EtcdAdmin,
+  MemberStatus,
+  RaftMember,
+  Registry,
+} from '@muster/registry';
 import { createAuthorities, issueFirstServer } from '@muster/trust';
-import { MemoryKnownStore, silentLog } from '../../../registry/src/fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
-import { urlOf } from '../../../host/src/config/membership.ts';
+import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { surveyManagedServers } from '../health/survey-servers.ts';
 import { EtcdMaintainer } from '../maintenance/maintainer.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
 import { installedEtcdVersion } from '../members/etcd-version.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
-import { ownKey, saveCertificates } from '../members/own-certificates.ts';
+import { ensureMachineKey, saveCertificates } from '../members/own-certificates.ts';
 
 const unitFile = resolve(__dirname, '../../../../packaging/muster-etcd.service');
 
@@ -40,7 +46,7 @@ export class TestServer {
   readonly state: string;
   readonly endpoint: string;
   readonly settings: string;
-  due: DueMaintenance | undefined;
+  due: DueEtcdMaintenance | undefined;
   restarts = 0;
   #process: ChildProcess | null = null;
 
@@ -48,7 +54,7 @@ export class TestServer {
     this.name = name;
     this.address = address;
     this.state = join(directory, name);
-    this.endpoint = urlOf(address, 'etcd');
+    this.endpoint = serviceUrl(address, 'etcd');
     this.settings = join(this.state, 'etcd/etcd.env');
   }
 
@@ -96,7 +102,7 @@ export class MaintainedServers {
     this.admin = admin;
     this.programs = programs;
     this.#directory = dir;
-    const parts = { clock: realClock(), log: silentLog(), knownStore: new MemoryKnownStore() };
+    const parts = { clock: realClock(), log: silentLog(), knownStore: new MemoryIdentityStore() };
     this.registry = openRegistryOn(admin.store, { prefix: '/muster', machineId: 'm1', ...parts });
   }
 
@@ -114,13 +120,17 @@ export class MaintainedServers {
     for (const [i, { name, address, state, settings }] of servers.entries()) {
       await mkdir(state);
       const machine = { id: name, hostname: name, address };
-      const server = { key: await ownKey(state), machine, origin: { by: 'root', at: Date.now() } };
+      const server = {
+        key: await ensureMachineKey(state),
+        machine,
+        origin: { by: 'root', at: Date.now() },
+      };
       await saveCertificates(
         state,
         await issueFirstServer(authorities, { ...server, now: Date.now() }),
       );
       const others = servers.slice(0, voters).filter((other) => other.name !== name);
-      const peers = others.map((other) => urlOf(other.address, 'peers'));
+      const peers = others.map((other) => serviceUrl(other.address, 'peers'));
       const setup = {
         name,
         address,
@@ -192,7 +202,7 @@ export class MaintainedServers {
     await server.start(this.programs);
   }
 
-  async report(server: TestServer, due: DueMaintenance | undefined): Promise<void> {
+  async report(server: TestServer, due: DueEtcdMaintenance | undefined): Promise<void> {
     const { name: machine, address } = server;
     server.due = due;
     const stored = (await this.admin.roster.read()).health.get(machine);
@@ -225,7 +235,7 @@ export class MaintainedServers {
       peerUrl,
       clientUrl,
       isLearner,
-    }: RaftMember): Promise<AskedMember> => {
+    }: RaftMember): Promise<SurveyedMember> => {
       const status = await maintenance.status(clientUrl ?? '').catch(() => null);
       const rest = {
         name: '',
@@ -235,7 +245,13 @@ export class MaintainedServers {
         hasQuotaAlarm: false,
       };
       const state = { answers: status !== null, hasLeader: status?.leader != null };
-      return { id: BigInt(id).toString(16), host: hostOf(peerUrl), isLearner, ...state, ...rest };
+      return {
+        id: BigInt(id).toString(16),
+        host: hostOfEndpoint(peerUrl),
+        isLearner,
+        ...state,
+        ...rest,
+      };
     };
     const survey = { ask: async () => Promise.all((await members.list()).map(askOne)) };
     const sources = { knownVoters: () => [], own: () => null, direct: null };
@@ -248,7 +264,7 @@ export class MaintainedServers {
     if (learner !== undefined) {
       await until('etcd takes a learner', async () => {
         if ((await admin.members.list()).length < servers.length)
-          await admin.members.addLearner(urlOf(learner.address, 'peers'));
+          await admin.members.addLearner(serviceUrl(learner.address, 'peers'));
         return true;
       });
       await learner.start(this.programs);

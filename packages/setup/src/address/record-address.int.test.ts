@@ -1,5 +1,5 @@
 // needs: packaged-etcd
-import { urlOf } from '../../../host/src/config/membership.ts';
+import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { LoopbackMembers } from '../../../servers/src/testing/loopback-members.ts';
 import { changeMemberAddress } from './record-address.ts';
 
@@ -17,12 +17,12 @@ test('a learner with a new address is never listed as a voter', async () => {
       const flags = { isReady: true, isEndpoint: false, lostMember: null };
       const seat = { machine: learner.id, hostname: 'm2', address: learner.address, ...flags };
       await roster.changeServers(({ servers }) => [...servers, seat]);
-      await members.addLearner(urlOf(learner.address, 'peers'));
+      await members.addLearner(serviceUrl(learner.address, 'peers'));
 
       const setup = { facts: { id: learner.id, hostname: 'm2' }, step: () => undefined };
       await changeMemberAddress(setup, admin, moved.address);
       await changeMemberAddress(setup, admin, moved.address);
-      expect(await members.list()).toMatchObject([{ peerUrl: urlOf(voter.address, 'peers') }]);
+      expect(await members.list()).toMatchObject([{ peerUrl: serviceUrl(voter.address, 'peers') }]);
       // The leader adds a learner for a server that is ready and has no member.
       expect((await roster.read()).servers[1]).toEqual({ ...seat, address: moved.address });
     });

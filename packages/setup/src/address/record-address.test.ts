@@ -1,5 +1,5 @@
 import type { Server } from '@muster/registry';
-import { urlOf } from '../../../host/src/config/membership.ts';
+import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { etcdMemberOfMachine, withServerAddress } from './record-address.ts';
 
 const servers: readonly Server[] = ['1', '2'].map((id) => ({
@@ -24,7 +24,7 @@ test('the address of another server is refused', () => {
 
 test('a member is found by its name, and by its address if it has never started', () => {
   const member = (id: string, address: string) => {
-    return { id, peerUrl: urlOf(address, 'peers'), clientUrl: null, isLearner: false };
+    return { id, peerUrl: serviceUrl(address, 'peers'), clientUrl: null, isLearner: false };
   };
   const members = [member('b', '10.0.0.2'), { ...member('a', '10.0.0.9'), name: '1' }];
   const ids = ['1', '2', '3'].map((id) => etcdMemberOfMachine(id, { servers }, members)?.id);

@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
-import type { Holder } from '@muster/core';
-import { tlsPaths, urlOf } from '@muster/host';
+import type { Identity } from '@muster/core';
+import { tlsPaths, serviceUrl } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
 import { findEtcdMember, saveCertificates } from '@muster/servers';
-import { issue, publicKeyOf, readAuthorities } from '@muster/trust';
+import { issueCertificates, publicKeyOf, readAuthorities } from '@muster/trust';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -50,7 +50,7 @@ export async function changeMemberAddress(
 ): Promise<void> {
   step("changing the address of etcd's member");
   const member = etcdMemberOfMachine(machine, await roster.read(), await members.list());
-  const peerUrl = urlOf(address, 'peers');
+  const peerUrl = serviceUrl(address, 'peers');
   if (member !== undefined && member.peerUrl !== peerUrl) {
     // Remove a learner instead, because after a URL update etcd would wrongly list it as a voter.
     if (member.isLearner) await members.remove(member.id);
@@ -66,7 +66,7 @@ export async function changeMemberAddress(
 export async function readOwnIdentity(
   { facts }: Setup,
   { registry }: EtcdConnection,
-): Promise<Holder> {
+): Promise<Identity> {
   const holder = await registry.access.holder(facts.id);
   if (holder !== null && holder.revoked === undefined) return holder;
   throw new SetupError(
@@ -89,7 +89,7 @@ export async function reissueCertificates(
     throw new SetupError('the certificates of this machine have just changed; run this again');
   }
   const publicKey = publicKeyOf(await readFile(tlsPaths(config.state, 'api').key, 'utf8'));
-  const issued = await issue(await readAuthorities(access), holder, {
+  const issued = await issueCertificates(await readAuthorities(access), holder, {
     publicKey,
     validAt: clock.now(),
   });

@@ -2,24 +2,24 @@ import { createApiClient } from '@muster/client';
 import { realTimer, withTimeout } from '@muster/core';
 import type { SetAddressRequest } from '@muster/core/recovery';
 import {
-  addressTowards,
+  sourceAddressFor,
   isOwnAddress,
   ports,
   readApiTls,
   systemctl,
   tlsPaths,
-  urlOf,
+  serviceUrl,
   writeMembership,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
 import {
   etcdService,
-  expiryProblem,
+  checkCertificateExpiry,
   LocalEtcd,
   stepDownMarkerFile,
   steppedDownMessage,
 } from '@muster/servers';
-import { machineName } from '@muster/trust';
+import { machineDnsName } from '@muster/trust';
 import { checkPortIsFree, configuredAddress, defaultAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
@@ -99,7 +99,7 @@ async function newAddress(setup: Setup, from: string, given?: string): Promise<s
   const chosen = await configuredAddress(setup, given, 'the address');
   if (chosen !== null) return chosen;
   if (await isOwnAddress(from)) return from;
-  const near = await addressTowards(from);
+  const near = await sourceAddressFor(from);
   return defaultAddress('after set-address').catch(
     (error: unknown) => near ?? Promise.reject(error),
   );
@@ -110,7 +110,7 @@ async function check(setup: Setup, move: Move): Promise<void> {
   const { config, clock, step, note } = setup;
   const { membership, from, to } = move;
   step('asking the cluster');
-  const expiry = await expiryProblem(config.state, clock.now());
+  const expiry = await checkCertificateExpiry(config.state, clock.now());
   if (expiry !== null) throw new SetupError(expiry);
   if (config.machine.address === from && to !== from) {
     throw new SetupError(
@@ -143,13 +143,13 @@ async function check(setup: Setup, move: Move): Promise<void> {
 async function hasOriginal(setup: Setup, { membership, from, connection }: Move): Promise<boolean> {
   if (await isOwnAddress(from)) return false;
   const own = await readApiTls(tlsPaths(setup.config.state, 'api'));
-  const tls = { ...own, servername: machineName(membership.machine) };
+  const tls = { ...own, servername: machineDnsName(membership.machine) };
   const asked: Promise<unknown>[] = [
-    createApiClient({ endpoint: urlOf(from, 'api'), tls }).version(),
+    createApiClient({ endpoint: serviceUrl(from, 'api'), tls }).version(),
   ];
   // A server's etcd keeps running while its musterd is stopped.
   if (ownEtcdAddress(membership) !== null)
-    asked.push(connection.maintenance.status(urlOf(from, 'etcd')));
+    asked.push(connection.maintenance.status(serviceUrl(from, 'etcd')));
   const hasAnswered = Promise.any(asked).then(
     () => true,
     () => false,
@@ -168,7 +168,7 @@ async function assertMajority(
 ): Promise<void> {
   const others = membership.servers.filter((each) => each !== from && each !== to);
   const isVoter = others.length < membership.servers.length;
-  const statuses = others.map((each) => connection.maintenance.status(urlOf(each, 'etcd')));
+  const statuses = others.map((each) => connection.maintenance.status(serviceUrl(each, 'etcd')));
   const answering = (await Promise.allSettled(statuses)).filter(
     ({ status }) => status === 'fulfilled',
   );

@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
-import { watchAddress } from './watch-address.ts';
+import { watchForAddressLoss } from './watch-address.ts';
 
 /** @param phases - whether the machine has its address, and for how many seconds */
 async function reportsOf(...phases: readonly (readonly [boolean, number])[]): Promise<boolean[]> {
@@ -8,7 +8,7 @@ async function reportsOf(...phases: readonly (readonly [boolean, number])[]): Pr
   const stop = new AbortController();
   const reports: boolean[] = [];
   let has = phases[0]?.[0] ?? true;
-  const watch = watchAddress(
+  const watch = watchForAddressLoss(
     {
       address: '10.0.0.1',
       clock,

@@ -1,6 +1,11 @@
 import type { Clock, Log } from '@muster/core';
 import type { Membership } from '@muster/host';
-import { isOwnAddress, lostAddressProblem, memberAddress, readAddress } from '@muster/host';
+import {
+  isOwnAddress,
+  lostAddressMessage,
+  currentListenAddress,
+  readMachineAddress,
+} from '@muster/host';
 
 interface AddressWatch {
   /** The address with which the machine has joined. */
@@ -16,21 +21,21 @@ const checkEveryMs = 3000;
 const missesUntilLost = 5;
 
 /** Reports when the machine loses its address and when it gets it back, until the signal aborts. */
-export async function watchAddress(watch: AddressWatch, signal: AbortSignal): Promise<void> {
+export async function watchForAddressLoss(watch: AddressWatch, signal: AbortSignal): Promise<void> {
   const { address, clock, log, onChange, hasAddress = isOwnAddress } = watch;
   for (let misses = 0; !signal.aborted; await clock.sleep(checkEveryMs, signal)) {
     const wasLost = misses >= missesUntilLost;
     misses = (await hasAddress(address)) ? 0 : misses + 1;
     const isLost = misses >= missesUntilLost;
     if (isLost === wasLost) continue;
-    if (isLost) log.error({ address }, lostAddressProblem(address));
+    if (isLost) log.error({ address }, lostAddressMessage(address));
     else log.info({ address }, 'this machine has its address again');
     await onChange(isLost);
   }
 }
 
 /** Returns another address at which this machine's units can be reached after it lost its own. */
-export async function spareAddress(membership: Membership): Promise<string | null> {
-  const byDefault = await readAddress(null).catch(() => null);
-  return byDefault ?? memberAddress({ ...membership, address: null });
+export async function fallbackAddress(membership: Membership): Promise<string | null> {
+  const byDefault = await readMachineAddress(null).catch(() => null);
+  return byDefault ?? currentListenAddress({ ...membership, address: null });
 }

@@ -1,16 +1,16 @@
 import type { Revision } from '@muster/core';
-import type { RestoreMark } from '@muster/core/recovery';
+import type { RestoreIdentity } from '@muster/core/recovery';
 import { staleServerDataMessage } from '@muster/servers';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */
 export interface RejoinFacts {
   /** The server that the operator has named, and the state of its store. */
   readonly server: string;
-  readonly restore: RestoreMark | null;
+  readonly restore: RestoreIdentity | null;
   readonly revision: Revision;
   readonly own: {
     /** The restore that created the store which this machine currently trusts. */
-    readonly restore: RestoreMark | null;
+    readonly restore: RestoreIdentity | null;
     /** The highest revision that this machine has acted on. */
     readonly revision: Revision;
     readonly isStoreWorking: boolean;

@@ -5,8 +5,8 @@ import { ApiError, joinCluster, UnreachableError, urlOfAddress } from '@muster/c
 import { InvalidInputError, isMachineRole, messageOf, recordVersion } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import {
-  addressTowards,
-  hostOf,
+  sourceAddressFor,
+  certificateHostOfUrl,
   isEtcdLocation,
   isOwnAddress,
   ports,
@@ -15,11 +15,11 @@ import {
 } from '@muster/host';
 import type { Membership } from '@muster/host';
 import {
-  expiryProblem,
+  checkCertificateExpiry,
   findEtcdMember,
   LocalEtcd,
   maxVoters,
-  ownKey,
+  ensureMachineKey,
   saveCertificates,
 } from '@muster/servers';
 import { fingerprintOf, parseToken } from '@muster/trust';
@@ -82,7 +82,7 @@ async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcom
       'this machine has not joined a cluster, so it needs a token: "musterctl token create" makes one on a server',
     );
   }
-  const expiry = await expiryProblem(config.state, clock.now());
+  const expiry = await checkCertificateExpiry(config.state, clock.now());
   if (expiry !== null) throw new NeedsTokenError('the certificate of this machine has expired');
   if (membership.etcd !== null) throw new NeedsTokenError('this cluster was made with --etcd');
   const changed = await rejoin(setup, membership, request);
@@ -120,7 +120,8 @@ async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<
 /** Returns the membership if the cluster still accepts it. The token is not needed then. */
 async function validMembership(setup: Setup): Promise<Membership | null> {
   const { membership, config, clock } = setup;
-  if (membership === null || (await expiryProblem(config.state, clock.now())) !== null) return null;
+  if (membership === null || (await checkCertificateExpiry(config.state, clock.now())) !== null)
+    return null;
   const { registry } = await connectToEtcd(setup, membership);
   const holder = await registry.access.holder(membership.machine).catch(() => null);
   return holder !== null && holder.revoked === undefined ? membership : null;
@@ -157,7 +158,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const problem = former === null ? await checkPortIsFree(address, 'api') : null;
   if (problem !== null) throw new SetupError(problem);
   step('creating the key');
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   // The server evaluates these facts, because only it knows the token's role and cluster.
   const own = {
     boundTo: await clusterIdOfLocalUnits(setup),
@@ -203,8 +204,10 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
 
 async function addressTowardsAny(servers: readonly string[]): Promise<string> {
   for (const url of servers.map(urlOfAddress)) {
-    for (const { address } of await lookup(hostOf(url), { all: true }).catch(() => [])) {
-      const own = await addressTowards(address);
+    for (const { address } of await lookup(certificateHostOfUrl(url), { all: true }).catch(
+      () => [],
+    )) {
+      const own = await sourceAddressFor(address);
       if (own !== null) return own;
     }
   }

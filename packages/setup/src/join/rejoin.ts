@@ -1,13 +1,13 @@
 import { lookup } from 'node:dns/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { ApiError, greetServer, UnreachableError } from '@muster/client';
+import { ApiError, findServerAcceptingCertificate, UnreachableError } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import {
-  addressTowards,
-  hostOf,
+  sourceAddressFor,
+  certificateHostOfUrl,
   isOwnAddress,
-  lostAddressProblem,
+  lostAddressMessage,
   ports,
   readApiTls,
   tlsPaths,
@@ -74,13 +74,13 @@ export async function rejoin(
   const lost =
     former.address === null || (await isOwnAddress(former.address)) ? null : former.address;
   if (isSameStore && isSeated) {
-    if (lost !== null) throw new SetupError(lostAddressProblem(lost));
+    if (lost !== null) throw new SetupError(lostAddressMessage(lost));
     return takeServers(setup, former, servers);
   }
   const chosen =
     (await configuredAddress(setup, request.address)) ?? (lost === null ? former.address : null);
   const address =
-    former.role === 'server' ? (chosen ?? (await addressTowards(found.server))) : chosen;
+    former.role === 'server' ? (chosen ?? (await sourceAddressFor(found.server))) : chosen;
   const seat = former.role === 'server' && address !== null ? seating(setup, address) : null;
   // A dry run, which throws if the list of servers has no place for this one.
   seat?.(roster);
@@ -128,13 +128,14 @@ async function findStore(
     'the cluster does not know this machine, which is newer than its backup or was revoked',
   );
   const tls = await readApiTls(tlsPaths(config.state, 'api'));
-  const { url } = await greetServer(addresses, { tls, owner: 'this machine' }).catch(
-    (error: unknown) => {
-      throw error instanceof ApiError && error.status === 403 ? unknown : error;
-    },
-  );
+  const { url } = await findServerAcceptingCertificate(addresses, {
+    tls,
+    owner: 'this machine',
+  }).catch((error: unknown) => {
+    throw error instanceof ApiError && error.status === 403 ? unknown : error;
+  });
   // Use only the named server: after a restore, the other listed servers may have stale data.
-  const { address: server } = await lookup(hostOf(url));
+  const { address: server } = await lookup(certificateHostOfUrl(url));
   const connection = await connectToEtcd(
     setup,
     { ...former, servers: [server] },

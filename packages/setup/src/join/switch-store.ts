@@ -1,8 +1,8 @@
 import { StoreUntrustedError } from '@muster/core';
-import { isSameStore } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
-import { actedOnOf } from '@muster/registry';
+import { lastActedOnRevision } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
 import { connectToEtcd } from '../setup/connection.ts';
@@ -38,7 +38,7 @@ export async function inspectOwnStore(
   );
   return {
     restore: known?.restore ?? null,
-    revision: known === null ? 0 : actedOnOf(known),
+    revision: known === null ? 0 : lastActedOnRevision(known),
     isStoreWorking: (await Promise.all(answers)).includes(true),
   };
 }
@@ -46,7 +46,7 @@ export async function inspectOwnStore(
 /** Returns the highest revision that this machine has acted on, or 0 if it knows of no restore. */
 export async function lastRevisionIfRestored(state: string): Promise<number> {
   const known = await new StoreIdentityFile(state).load();
-  return known?.restore === undefined ? 0 : actedOnOf(known);
+  return known?.restore === undefined ? 0 : lastActedOnRevision(known);
 }
 
 /**
@@ -75,7 +75,7 @@ export async function switchToStore(
   step('accepting the data');
   const { clusterId, restore } = (await registry.units.cluster()).snapshot();
   const file = new StoreIdentityFile(state);
-  if (restore !== null && !isSameStore(restore, (await file.load())?.restore ?? null)) {
+  if (restore !== null && !isSameRestore(restore, (await file.load())?.restore ?? null)) {
     return acceptRestoredStore(state, { clusterId, restore });
   }
   const { revision } = await roster.read();

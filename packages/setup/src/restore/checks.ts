@@ -2,9 +2,9 @@ import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/backup';
 import { decodeLeniently, InvalidInputError } from '@muster/core';
-import { errorCode, memberAddress, readFileIfPresent, tlsPaths } from '@muster/host';
+import { errorCode, currentListenAddress, readFileIfPresent, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
-import type { SavedCluster } from '@muster/registry';
+import type { BackedUpCluster } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
 import { fingerprintOf } from '@muster/trust';
 import {
@@ -37,7 +37,7 @@ export async function checkRestoreTarget(
   const { id, hostname } = facts;
   if (request === null) return { id, hostname, address: '127.0.0.1' };
   if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
-  const former = membership && (await memberAddress(membership));
+  const former = membership && (await currentListenAddress(membership));
   const address =
     (await configuredAddress(setup, request.address)) ?? former ?? (await defaultAddress());
   const problem =
@@ -65,7 +65,7 @@ export function requireServerWithData({ config, membership }: Setup): Membership
 }
 
 /** @throws {SetupError} if this machine, its data or its units are another cluster's */
-export async function assertSameCluster(setup: Setup, saved: SavedCluster): Promise<void> {
+export async function assertSameCluster(setup: Setup, saved: BackedUpCluster): Promise<void> {
   const { config, membership } = setup;
   const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
   const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
@@ -84,7 +84,7 @@ export async function assertSameCluster(setup: Setup, saved: SavedCluster): Prom
  * @throws {SetupError} if the clock is before that
  */
 export function assertClockAfterBackup(
-  { holders, machines }: SavedCluster,
+  { holders, machines }: BackedUpCluster,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): number {

@@ -1,6 +1,6 @@
 import type { UnpackedBackup } from '@muster/backup';
-import type { KnownMachine } from '@muster/core/recovery';
-import { storedTrees } from '@muster/provision';
+import type { MachineInBackup } from '@muster/core/recovery';
+import { listStoredTrees } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -24,7 +24,7 @@ export const forcedRestoreWarning =
 export function evaluateRestoreOrThrow(
   survey: ClusterSurvey,
   attempt: RestoreAttempt,
-  known: readonly KnownMachine[],
+  known: readonly MachineInBackup[],
 ): RestoreEvaluation {
   const verdict = evaluateRestore(survey, attempt);
   if (!('address' in verdict)) return { survey, verdict };
@@ -56,7 +56,7 @@ export async function printRestoreSummary(
   found: RestoreEvaluation & {
     staged: StagedSnapshot;
     backup: UnpackedBackup;
-    known: readonly KnownMachine[];
+    known: readonly MachineInBackup[];
   },
 ): Promise<void> {
   const {
@@ -89,7 +89,10 @@ export async function printRestoreSummary(
       `The backup does not know ${formatList([...newer])}. Join these machines again, with a new token.`,
     );
   }
-  const trees = [...backup.trees.map(({ digest }) => digest), ...(await storedTrees(config.state))];
+  const trees = [
+    ...backup.trees.map(({ digest }) => digest),
+    ...(await listStoredTrees(config.state)),
+  ];
   for (const line of missingTreesWarning(saved, trees)) say(line);
 }
 

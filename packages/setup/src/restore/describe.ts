@@ -1,7 +1,7 @@
 import type { UnpackedBackup } from '@muster/backup';
 import { formatBytes, isMachineRole } from '@muster/core';
-import type { KnownMachine } from '@muster/core/recovery';
-import type { SavedCluster } from '@muster/registry';
+import type { MachineInBackup } from '@muster/core/recovery';
+import type { BackedUpCluster } from '@muster/registry';
 
 const units = [
   ['day', 86_400_000],
@@ -20,13 +20,13 @@ export function formatList(names: readonly string[]): string {
   return all.length < 2 ? all.join('') : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`;
 }
 
-export function formatHostnames(machines: readonly Pick<KnownMachine, 'hostname'>[]): string {
+export function formatHostnames(machines: readonly Pick<MachineInBackup, 'hostname'>[]): string {
   return formatList(machines.map(({ hostname }) => hostname));
 }
 
 /** Returns a line like `Cluster m1, saved 3 hours ago.` */
 export function backupHeadline(
-  { authorities }: SavedCluster,
+  { authorities }: BackedUpCluster,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): string {
@@ -38,7 +38,7 @@ export function backupHeadline(
 }
 
 /** Returns the lines with which `--dry-run` describes a backup. */
-export function describeBackupContents(saved: SavedCluster, backup: UnpackedBackup): string[] {
+export function describeBackupContents(saved: BackedUpCluster, backup: UnpackedBackup): string[] {
   const { manifest, trees, snapshotBytes } = backup;
   const valid = saved.holders.filter(({ revoked }) => revoked === undefined);
   const machines = (role: string): string[] =>
@@ -63,7 +63,10 @@ export function describeBackupContents(saved: SavedCluster, backup: UnpackedBack
 }
 
 /** Returns a warning if units need trees that are not in `present`. */
-export function missingTreesWarning({ trees }: SavedCluster, present: readonly string[]): string[] {
+export function missingTreesWarning(
+  { trees }: BackedUpCluster,
+  present: readonly string[],
+): string[] {
   const have = new Set(present);
   const lacking = trees.filter((digest) => !have.has(digest)).length;
   if (lacking === 0) return [];
@@ -74,10 +77,10 @@ export function missingTreesWarning({ trees }: SavedCluster, present: readonly s
 
 /** Returns a line like `w1 is back; m1 and m2 are not.`, or '' if there are no machines. */
 export function describeReturnedMachines(
-  machines: readonly KnownMachine[],
+  machines: readonly MachineInBackup[],
   back: ReadonlySet<string>,
 ): string {
-  const subject = (some: readonly KnownMachine[]): string =>
+  const subject = (some: readonly MachineInBackup[]): string =>
     `${formatHostnames(some)} ${some.length === 1 ? 'is' : 'are'}`;
   const here = machines.filter(({ id }) => back.has(id));
   const away = machines.filter(({ id }) => !back.has(id));

@@ -2,8 +2,8 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { randomUUID } from 'node:crypto';
-import { runProgram, systemctl } from '@muster/host';
-import { commitWholeLog } from '@muster/registry';
+import { runProgramOrThrow, systemctl } from '@muster/host';
+import { commitWholeRaftLog } from '@muster/registry';
 import { etcdService } from '@muster/servers';
 import { isolatedEtcdFlags, startEtcdProgram } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -20,7 +20,10 @@ export async function withOwnDatabaseCopy(
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
-  const bytes = Number.parseInt(await runProgram('du', '--summarize', '--block-size=1', data), 10);
+  const bytes = Number.parseInt(
+    await runProgramOrThrow('du', '--summarize', '--block-size=1', data),
+    10,
+  );
   // Reserve room for the copy and for the restored data, which is no larger than the copy.
   await assertDiskSpace(place, 2 * bytes);
   const restartEtcd = await ensureEtcdRestart(config.runtime);
@@ -30,7 +33,7 @@ export async function withOwnDatabaseCopy(
     step("copying etcd's data");
     const copy = join(place.directory, 'copy');
     const cp = ['cp', '--archive', '--dereference', data, copy];
-    await runProgram('setpriv', '--pdeathsig', 'KILL', ...cp);
+    await runProgramOrThrow('setpriv', '--pdeathsig', 'KILL', ...cp);
     step("applying etcd's log");
     await use(await replayRaftLog(place, copy));
   } finally {
@@ -52,7 +55,7 @@ async function ensureEtcdRestart(runtime: string): Promise<() => Promise<void>> 
   const unit = `muster-recover-${randomUUID()}.service`;
   const start = ['start', '--no-block', etcdService];
   const wait = ['flock', join(runtime, 'setup/musterd.lock'), 'systemctl', ...start];
-  await runProgram('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
+  await runProgramOrThrow('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
   return async () => {
     await systemctl(...start);
     await systemctl('stop', unit);
@@ -69,7 +72,7 @@ const metricsSocket = 'metrics.sock:0';
  */
 export async function replayRaftLog(place: RestoreWorkspace, data: string): Promise<string> {
   await runUntilApplied(place, data, 0);
-  await runUntilApplied(place, data, await commitWholeLog(data));
+  await runUntilApplied(place, data, await commitWholeRaftLog(data));
   return join(data, 'member/snap/db');
 }
 

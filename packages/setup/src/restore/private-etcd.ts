@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@muster/core';
 import type { EtcdOptions } from '@muster/registry';
 import { startProgram } from '@muster/systemd';
-import { issueThrowawayRoot } from '@muster/trust';
+import { issueTemporaryRootCertificate } from '@muster/trust';
 import { SetupError } from '../setup/setup.ts';
 
 /** The work directory and the etcd program of a restore. Staging changes no file elsewhere. */
@@ -99,7 +99,7 @@ export async function startPrivateEtcd(
   place: RestoreWorkspace,
   { data, name }: { readonly data: string; readonly name: string },
 ): Promise<{ readonly child: EtcdProcess; readonly options: EtcdOptions }> {
-  const { ca, cert, key } = await issueThrowawayRoot(Date.now());
+  const { ca, cert, key } = await issueTemporaryRootCertificate(Date.now());
   await mkdir(join(place.directory, 'private'), { recursive: true, mode: 0o700 });
   for (const [file, text] of Object.entries({ ca, cert, key }))
     await writeFile(join(place.directory, 'private', file), text, { mode: 0o600 });

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KnownMachine } from '@muster/core/recovery';
+import type { MachineInBackup } from '@muster/core/recovery';
 import { readMembership } from '@muster/host';
-import { storedTrees } from '@muster/provision';
+import { listStoredTrees } from '@muster/provision';
 import { RestoredData } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 import { localApiClient, startMusterd } from '../setup/services.ts';
@@ -40,7 +40,7 @@ export async function reportRestore(setup: Setup): Promise<void> {
     throw new SetupError('etcd does not have the restored data; see journalctl -u muster-etcd');
   }
   const { machines, fileHash } = saved.restore;
-  const follows = ({ id, role, address: at }: KnownMachine): boolean =>
+  const follows = ({ id, role, address: at }: MachineInBackup): boolean =>
     role === 'worker' && at !== null && !lockedOut.has(id);
   const back = await untilBack(setup, machines.filter(follows));
   const away = machines.filter(({ id }) => !back.has(id));
@@ -58,7 +58,7 @@ export async function reportRestore(setup: Setup): Promise<void> {
       `etcd is closed to ${formatHostnames(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,
     );
   }
-  for (const line of missingTreesWarning(saved, await storedTrees(state))) say(line);
+  for (const line of missingTreesWarning(saved, await listStoredTrees(state))) say(line);
   if (fileHash !== null)
     say('Revoke again the certificates that you have revoked since the backup.');
 }
@@ -66,7 +66,7 @@ export async function reportRestore(setup: Setup): Promise<void> {
 /** Waits up to 30 s for the workers to return. Returns the ids of all present machines. */
 async function untilBack(
   setup: Setup,
-  workers: readonly KnownMachine[],
+  workers: readonly MachineInBackup[],
 ): Promise<ReadonlySet<string>> {
   const { clock, step } = setup;
   const client = localApiClient(setup);

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import type { UnpackedBackup } from '@muster/backup';
-import type { KnownMachine } from '@muster/core/recovery';
+import type { MachineInBackup } from '@muster/core/recovery';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
-import { storeDirectory, storedTrees } from '@muster/provision';
-import { actedOnOf } from '@muster/registry';
+import { treeStoreDirectory, listStoredTrees } from '@muster/provision';
+import { lastActedOnRevision } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
 import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
@@ -45,7 +45,7 @@ export async function stageNewServer(
   const files = stagedStateDirectory(place);
   let isConfirmed = backup === null;
   const identity = await new StoreIdentityFile(config.state).load().catch(() => null);
-  for (let above = identity === null ? 0 : actedOnOf(identity); ;) {
+  for (let above = identity === null ? 0 : lastActedOnRevision(identity); ;) {
     step('opening the data');
     const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
     try {
@@ -107,10 +107,10 @@ async function markReady(
     by: 'init',
     ...cluster,
   });
-  const stored = new Set(await storedTrees(state));
+  const stored = new Set(await listStoredTrees(state));
   const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
   // The store of trees may be on another disk than the work directory.
-  const store = storeDirectory(state);
+  const store = treeStoreDirectory(state);
   await assertDiskSpace(
     existsSync(store) ? { directory: store } : place,
     lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
@@ -126,18 +126,18 @@ async function markReady(
 }
 
 function addressesWithRole(
-  machines: readonly KnownMachine[],
-  role: KnownMachine['role'],
+  machines: readonly MachineInBackup[],
+  role: MachineInBackup['role'],
 ): string[] {
   return machines.flatMap((each) => (each.role === role ? (each.address ?? []) : []));
 }
 
 /** Fills in addresses that the backup lacks, and clears any that the new server has now. */
 function withReportedAddresses(
-  known: readonly KnownMachine[],
+  known: readonly MachineInBackup[],
   { reports }: ClusterSurvey,
   server: RestoreTarget,
-): KnownMachine[] {
+): MachineInBackup[] {
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const byId = new Map(reported.map(({ id, address }) => [id, address]));
   return known.map((machine) => {

@@ -4,10 +4,16 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unpackBackup } from '@muster/backup';
-import type { Authorities, Holder } from '@muster/core';
+import type { Authorities, Identity } from '@muster/core';
 import { openEtcdAdmin, RestoredData } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
-import { createAuthorities, createKey, etcdUserOf, firstHolder, issue } from '@muster/trust';
+import {
+  createAuthorities,
+  createKey,
+  etcdUserOf,
+  firstServerIdentity,
+  issueCertificates,
+} from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
 import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
 import { encodeCluster, encodePresence } from '../../../registry/src/records/codec.ts';
@@ -34,8 +40,8 @@ const now = Date.now();
 const key = createKey();
 const origin = { by: 'test', at: now };
 const server = { id: 'new', hostname: 'new', address: '127.0.0.1' };
-const holderOf = (id: string, role: Holder['role'], address: string | null = null): Holder => ({
-  ...firstHolder({ key, machine: { id, hostname: id, address } }, origin),
+const holderOf = (id: string, role: Identity['role'], address: string | null = null): Identity => ({
+  ...firstServerIdentity({ key, machine: { id, hostname: id, address } }, origin),
   role,
 });
 const holders = {
@@ -126,7 +132,7 @@ async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<StagedSn
 }
 
 /** Starts etcd on the staged files as its service would, and returns a way to connect as a machine. */
-async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
+async function serveStaged(): Promise<(holder: Identity) => Promise<EtcdAdmin>> {
   const tls = tlsPaths(stagedStateDirectory(place), 'etcd');
   const url = `https://127.0.0.1:${await freePort()}`;
   const child = startEtcdProgram(place, ['etcd'], {
@@ -139,8 +145,8 @@ async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
     'cert-file': tls.cert,
     'key-file': tls.key,
   });
-  const connect = async (holder: Holder): Promise<EtcdAdmin> => {
-    const { etcd } = await issue(authorities, holder, { publicKey: publicKeyOf(key) });
+  const connect = async (holder: Identity): Promise<EtcdAdmin> => {
+    const { etcd } = await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) });
     const [ca, cert] = [Buffer.from(authorities.etcd.cert), Buffer.from(etcd?.cert ?? '')];
     const admin = openEtcdAdmin({
       endpoints: [url],

@@ -3,9 +3,9 @@ import { mkdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatBytes } from '@muster/core';
 import type { Revision } from '@muster/core';
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import { openEtcdAdmin, RestoredData } from '@muster/registry';
-import type { EtcdAdmin, SavedCluster } from '@muster/registry';
+import type { EtcdAdmin, BackedUpCluster } from '@muster/registry';
 import { SetupError } from '../setup/setup.ts';
 import { startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -35,7 +35,7 @@ export interface StagedSnapshot {
   readonly firstRevision: Revision;
   /** The revision of the snapshot. */
   readonly formerRevision: Revision;
-  readonly saved: SavedCluster;
+  readonly saved: BackedUpCluster;
   readonly admin: EtcdAdmin;
   readonly data: RestoredData;
   /** Stops the private etcd. The call is idempotent. */
@@ -73,7 +73,7 @@ export async function stageSnapshot(
   const highest = Math.max(former, above);
   const revision = highest < now * 1000 ? Math.floor(now * 1000) : highest + revisionMargin;
   const id = randomUUID();
-  const peerUrl = urlOf(server.address, 'peers');
+  const peerUrl = serviceUrl(server.address, 'peers');
   await startEtcdProgram(place, ['etcdutl', 'snapshot', 'restore', snapshot], {
     name: server.id,
     'data-dir': directory,

@@ -5,8 +5,8 @@ import { unpackBackup } from '@muster/backup';
 import { writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import { treeOf } from '../../../files/src/testing/test-store.ts';
 import { loadConfig } from '../../../host/src/config/config.ts';
-import { restoreMarkPath, restoringProblem } from '../../../host/src/config/membership.ts';
-import { storedTrees } from '../../../provision/src/files/store-files.ts';
+import { restoreMarkPath, restoreInterruptedMessage } from '../../../host/src/config/membership.ts';
+import { listStoredTrees } from '../../../provision/src/files/store-files.ts';
 import { LocalEtcd } from '../../../servers/src/members/local-etcd.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
@@ -79,7 +79,7 @@ test('a switch that is killed at any step is completed, and deletes nothing', as
     const aside = replaced.map((name) => name.replace(/\/|$/, '.old$&'));
     expect(textsOf([...aside, ...untouched])).toEqual(['old']);
     expect(textsOf(['etcd.old.1/data/db'])).toEqual(['older']);
-    expect(await storedTrees(state)).toEqual([tree.manifest.digest]);
+    expect(await listStoredTrees(state)).toEqual([tree.manifest.digest]);
     expect(await new LocalEtcd(state).token()).toBe('r1');
     expect(await new LocalEtcd(state).quotaBytes()).toBe(2 ** 33);
     expect(existsSync(restoreWorkDirectory(state))).toBe(false);
@@ -91,7 +91,9 @@ test('a switch that is killed at any step is completed, and deletes nothing', as
 test('neither service starts on half a switch', async () => {
   const state = await marked('half');
   const flags = { state, config: '/dev/null', user: false, dev: false, acceptStore: false };
-  await expect(loadConfig({ flags, env: {}, home: top })).rejects.toThrow(restoringProblem);
+  await expect(loadConfig({ flags, env: {}, home: top })).rejects.toThrow(
+    restoreInterruptedMessage,
+  );
   const unit = readFileSync(join(__dirname, '../../../../packaging/muster-etcd.service'), 'utf8');
   expect(unit).toContain(`\nConditionPathExists=!${restoreMarkPath('/var/lib/muster')}\n`);
 });

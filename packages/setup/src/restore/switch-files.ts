@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { restoreTrees } from '@muster/backup';
 import type { UnpackedBackup } from '@muster/backup';
 import { openTreeStore } from '@muster/files';
-import { isRecord, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
-import { storeDirectory } from '@muster/provision';
+import { isJsonObject, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
+import { treeStoreDirectory } from '@muster/provision';
 import { LocalEtcd, renameToOld } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
@@ -34,7 +34,7 @@ export function readPendingRestore(state: string): Promise<PendingRestore | null
 }
 
 function isPendingRestore(value: unknown): value is PendingRestore {
-  return isRecord(value) && isRecord(value['member']);
+  return isJsonObject(value) && isJsonObject(value['member']);
 }
 
 /**
@@ -50,7 +50,11 @@ export async function switchToStagedFiles(
   if (mark.unpacked !== null) {
     // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
     step('storing the files of units');
-    const store = openTreeStore({ directory: storeDirectory(state), reserveBytes: () => 0, log });
+    const store = openTreeStore({
+      directory: treeStoreDirectory(state),
+      reserveBytes: () => 0,
+      log,
+    });
     try {
       await restoreTrees(mark.unpacked, store);
     } finally {

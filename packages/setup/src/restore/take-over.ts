@@ -1,40 +1,46 @@
 import { isIP } from 'node:net';
 import { isMachineRole, knowsFeature } from '@muster/core';
-import type { Holder } from '@muster/core';
-import type { KnownMachine, Restore } from '@muster/core/recovery';
-import { hostOf } from '@muster/host';
-import type { Credentials } from '@muster/protocol';
-import type { SavedCluster } from '@muster/registry';
-import { ownKey, saveCertificates } from '@muster/servers';
-import { etcdUserOf, firstHolder, issue, publicKeyOf, serverUrl } from '@muster/trust';
+import type { Identity } from '@muster/core';
+import type { MachineInBackup, Restore } from '@muster/core/recovery';
+import { certificateHostOfUrl } from '@muster/host';
+import type { IssuedCertificates } from '@muster/protocol';
+import type { BackedUpCluster } from '@muster/registry';
+import { ensureMachineKey, saveCertificates } from '@muster/servers';
+import {
+  etcdUserOf,
+  firstServerIdentity,
+  issueCertificates,
+  publicKeyOf,
+  serverUrl,
+} from '@muster/trust';
 import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
 
 /** The certificates of the new server, and their record. */
 interface ServerIdentity {
-  readonly holder: Holder;
+  readonly holder: Identity;
   readonly key: string;
-  readonly credentials: Credentials;
+  readonly credentials: IssuedCertificates;
 }
 
 /** Writes a new key and its certificates, which supersede the old ones, to a state directory. */
 export async function issueServerCertificates(
   state: string,
-  { authorities, holders }: SavedCluster,
+  { authorities, holders }: BackedUpCluster,
   { server, now }: { readonly server: RestoreTarget; readonly now: number },
 ): Promise<ServerIdentity> {
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   const holder = {
-    ...firstHolder({ key, machine: server }, { by: `root@${server.hostname}`, at: now }),
+    ...firstServerIdentity({ key, machine: server }, { by: `root@${server.hostname}`, at: now }),
     generation: (holders.find(({ name }) => name === server.id)?.generation ?? 0) + 1,
   };
-  const issued = await issue(authorities, holder, { publicKey: publicKeyOf(key) });
+  const issued = await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) });
   const credentials = { ...issued, servers: [serverUrl(server.address)] };
   await saveCertificates(state, credentials);
   return { holder, key, credentials };
 }
 
 /** Returns the other machines whose certificates are not revoked, sorted by host name. */
-export function machinesInBackup(saved: SavedCluster, self: string): KnownMachine[] {
+export function machinesInBackup(saved: BackedUpCluster, self: string): MachineInBackup[] {
   const present = new Map(saved.machines.map((machine) => [machine.id, machine]));
   // A backup taken just after an earlier restore may lack addresses, so use that restore's too.
   const earlier = new Map(saved.restore?.machines.map(({ id, address }) => [id, address]));
@@ -42,7 +48,7 @@ export function machinesInBackup(saved: SavedCluster, self: string): KnownMachin
     if (!isMachineRole(role) || revoked !== undefined || id === self) return [];
     const machine = present.get(id);
     const url = machine?.apiUrl ?? '';
-    const host = URL.canParse(url) ? hostOf(url) : '';
+    const host = URL.canParse(url) ? certificateHostOfUrl(url) : '';
     return {
       id,
       hostname: machine?.hostname ?? hostname ?? id,
@@ -59,10 +65,10 @@ export function machinesInBackup(saved: SavedCluster, self: string): KnownMachin
  * @param answering - the addresses of the machines that have reported the state of their store
  */
 export function workersTooOldForRestore(
-  saved: SavedCluster,
-  machines: readonly KnownMachine[],
+  saved: BackedUpCluster,
+  machines: readonly MachineInBackup[],
   answering: ReadonlySet<string | null>,
-): KnownMachine[] {
+): MachineInBackup[] {
   const aware = new Set([
     ...saved.machines.filter((machine) => knowsFeature(machine, 'recovery')).map(({ id }) => id),
     // The previous restore has already checked these machines.
@@ -76,9 +82,9 @@ export function workersTooOldForRestore(
 interface TakeOver {
   readonly restore: Omit<Restore, 'modRevision'>;
   readonly server: RestoreTarget;
-  readonly holder: Holder;
+  readonly holder: Identity;
   /** The workers that lose their access to etcd. */
-  readonly lockedOut: readonly KnownMachine[];
+  readonly lockedOut: readonly MachineInBackup[];
 }
 
 /**

@@ -3,9 +3,9 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   restoreMarkPath,
-  runProgram,
+  runProgramOrThrow,
   syncDirectory,
-  unlessCode,
+  fallbackOnErrorCodes,
   writeFileAtomically,
 } from '@muster/host';
 
@@ -49,14 +49,14 @@ export function removeWorkDirectory(state: string): void {
     rmdirSync(dirname(work));
   } catch (error) {
     // The parent directory may not be empty, because the operator may have put a backup there.
-    unlessCode(['ENOENT', 'ENOTEMPTY', 'EBUSY'], undefined)(error);
+    fallbackOnErrorCodes(['ENOENT', 'ENOTEMPTY', 'EBUSY'], undefined)(error);
   }
 }
 
 /** Commits the restore by writing the marker file. No service starts until the switch is done. */
 export async function writePendingRestore(state: string, mark: object): Promise<void> {
   const draft = join(restoreWorkDirectory(state), 'ready.json');
-  await runProgram('sync', '--file-system', restoreWorkDirectory(state));
+  await runProgramOrThrow('sync', '--file-system', restoreWorkDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
   // Rename synchronously, or the marker could appear while a signal handler removes the files.
   renameSync(draft, restoreMarkPath(state));

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import { wouldKeep } from '@muster/agent';
+import { wouldKeepAfterRestore } from '@muster/agent';
 import { StoreUntrustedError } from '@muster/core';
 import type { Assignment, StoreIdentityRecord, UnitCheckpoint } from '@muster/core';
 import type { AcceptStoreRequest } from '@muster/core/recovery';
 import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
-import { glanceAtStore, MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type { Store, StoreGlance } from '@muster/registry';
+import { peekAtStore, MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { Store, StorePeek } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
 import { localApiClient, musterdService } from './services.ts';
@@ -66,10 +66,10 @@ export async function acceptStore(
   );
 }
 
-async function readStore(setup: Setup): Promise<StoreGlance> {
+async function readStore(setup: Setup): Promise<StorePeek> {
   const store = await openStore(setup);
   try {
-    return await glanceAtStore(store, setup.config.etcd.prefix, setup.facts.id);
+    return await peekAtStore(store, setup.config.etcd.prefix, setup.facts.id);
   } finally {
     await store.close();
   }
@@ -91,7 +91,7 @@ async function checkStore(
   known: StoreIdentityRecord | null,
 ): Promise<StoreIdentityRecord> {
   const { config, facts, clock, log } = setup;
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   knownStore.known = known;
   const options = { prefix: config.etcd.prefix, machineId: facts.id, clock, log, knownStore };
   const registry = openRegistryOn(await openStore(setup), options);
@@ -118,7 +118,7 @@ async function markAsEarlier(
   }
 }
 
-function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StorePeek): string {
   if (clusterId === null)
     return 'The store is EMPTY: it was wiped, or is another etcd. If there is a backup, restore that first.';
   if (known === null)
@@ -128,7 +128,7 @@ function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StoreGl
   return `The store holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
 }
 
-function question(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+function question(known: StoreIdentityRecord | null, { clusterId }: StorePeek): string {
   if (clusterId === null)
     return 'Begin a new cluster in it, without the units, machines and logins of the old one?';
   return clusterId === known?.clusterId
@@ -136,9 +136,9 @@ function question(known: StoreIdentityRecord | null, { clusterId }: StoreGlance)
     : 'Make this machine a part of that cluster?';
 }
 
-function keptLines(units: readonly UnitCheckpoint[], { assignments }: StoreGlance): string[] {
+function keptLines(units: readonly UnitCheckpoint[], { assignments }: StorePeek): string[] {
   const kept = units
-    .filter((each) => wouldKeep(each, assignments.get(each.unit) ?? null))
+    .filter((each) => wouldKeepAfterRestore(each, assignments.get(each.unit) ?? null))
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
   const own = new Set(units.map(({ unit }) => unit));
   const starting = [...assignments.values()].filter(

@@ -3,7 +3,14 @@ import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import { InvalidInputError } from '@muster/core';
 import type { InitRequest } from '@muster/core';
-import { endpoint, errorCode, hostAndPort, isOwnAddress, ports, readAddress } from '@muster/host';
+import {
+  etcdEndpointFormat,
+  errorCode,
+  hostAndPort,
+  isOwnAddress,
+  ports,
+  readMachineAddress,
+} from '@muster/host';
 import type { ExternalEtcd } from '@muster/host';
 import {
   etcdService,
@@ -39,7 +46,7 @@ export async function configuredAddress(
 /** Returns the address of the default route, or else the only one. */
 export async function defaultAddress(how = 'with --address'): Promise<string> {
   const all = ownAddresses(false);
-  const address = (await readAddress(null)) ?? (all.length === 1 ? all[0] : undefined);
+  const address = (await readMachineAddress(null)) ?? (all.length === 1 ? all[0] : undefined);
   if (address !== undefined) return address;
   throw new InvalidInputError(
     `this machine has no default route: say ${how} where others reach it (${ownAddresses(true).join(', ')})`,
@@ -111,7 +118,9 @@ export function parseExternalEtcd(
 }
 
 function parseEndpoint(text: string): string {
-  const url = endpoint.parse(text.trim());
+  const url = etcdEndpointFormat.parse(text.trim());
   if (url !== null) return url;
-  throw new InvalidInputError(`--etcd has ${JSON.stringify(text)}; expected ${endpoint.expected}`);
+  throw new InvalidInputError(
+    `--etcd has ${JSON.stringify(text)}; expected ${etcdEndpointFormat.expected}`,
+  );
 }

@@ -1,7 +1,7 @@
 import { messageOf } from '@muster/core';
 import type { StoreIdentityRecord } from '@muster/core';
 import type { EtcdLocation } from '@muster/host';
-import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { readEtcdOptions } from '@muster/servers';
 import { serverName } from '@muster/trust';
@@ -34,7 +34,7 @@ export async function connectToEtcd(
   const { tls } = options;
   const byName = isByName && cluster.etcd === null && tls && { tls: { ...tls, serverName } };
   const admin = openEtcdAdmin({ ...options, ...byName, prefix, ownAddress: facts.address });
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   knownStore.known = known;
   const machineId = facts.id;
   const registry = openRegistryOn(admin.store, { prefix, machineId, clock, log, knownStore });

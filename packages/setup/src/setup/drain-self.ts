@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { firstFewSentences, some } from '@muster/core';
-import { isHeld, keptCopies } from '@muster/core/recovery';
+import { firstFewSentences, shortList } from '@muster/core';
+import { isRestorePending, keptCopies } from '@muster/core/recovery';
 import type { EtcdConnection } from './connection.ts';
 import { localApiClient } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
@@ -25,13 +25,13 @@ export async function drainSelf(
   // Refuse while units are kept after a restore: they cannot move, and their files may be unique.
   const kept = keptCopies(snapshot).filter(({ machine }) => machine === facts.id);
   if (kept.length > 0 && !isForced) {
-    const names = some(kept.map(({ unit }) => unit));
+    const names = shortList(kept.map(({ unit }) => unit));
     throw new SetupError(
       `this machine keeps units since a restore (${names}): start them from the files of "musterctl accept --save DIR", or give them up with "musterctl accept --replace"`,
     );
   }
   if ((await client.drainStatus(facts.id)).units.length === 0) return;
-  if (isHeld(snapshot.restore))
+  if (isRestorePending(snapshot.restore))
     throw new SetupError('after a restore, no unit moves before "musterctl accept"');
   await roster.beginDeparture(facts.id, 'drain');
   const wait = { what: 'the leader to begin the drain', hint: 'see musterctl status' };

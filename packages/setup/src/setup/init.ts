@@ -2,15 +2,15 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Authorities, InitRequest } from '@muster/core';
-import { isRecord, StateFile, urlOf, writeMembership } from '@muster/host';
+import { isJsonObject, StateFile, serviceUrl, writeMembership } from '@muster/host';
 import type { ExternalEtcd, Membership } from '@muster/host';
-import { foreignUnitsError, LocalEtcd, ownKey, saveCertificates } from '@muster/servers';
+import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import {
   createAuthorities,
   createToken,
   fingerprintOf,
-  foundCluster,
+  storeClusterAuthorities,
   issueFirstServer,
 } from '@muster/trust';
 import {
@@ -68,7 +68,7 @@ async function found(
     );
   }
   step('creating the keys');
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   const authorities = await ownAuthorities(setup, address);
   step('creating the certificates');
   const machine = { id: facts.id, hostname: facts.hostname, address };
@@ -99,7 +99,7 @@ async function found(
   }
   step('storing the certificate authorities');
   const founder = { key, machine, origin: originOf(setup) };
-  if ((await foundCluster(registry.access, authorities, founder)) === 'taken') {
+  if ((await storeClusterAuthorities(registry.access, authorities, founder)) === 'taken') {
     await removeStateFiles(setup, initStateFile, 'tls');
     throw new SetupError(
       'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
@@ -124,7 +124,11 @@ interface Founding {
 }
 
 function isFounding(value: unknown): value is Founding {
-  return isRecord(value) && typeof value['address'] === 'string' && isRecord(value['authorities']);
+  return (
+    isJsonObject(value) &&
+    typeof value['address'] === 'string' &&
+    isJsonObject(value['authorities'])
+  );
 }
 
 async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {
@@ -165,7 +169,7 @@ async function becomeFirstServer(
 ): Promise<void> {
   step('recording this server');
   const [own] = await members.list();
-  const peerUrl = urlOf(address, 'peers');
+  const peerUrl = serviceUrl(address, 'peers');
   // A member that was created by --dev has a peer URL that nobody can reach.
   if (own !== undefined && own.peerUrl !== peerUrl) await members.setPeerUrl(own.id, peerUrl);
   const server = { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null };

@@ -2,10 +2,15 @@ import { existsSync } from 'node:fs';
 import { createApiClient, UnreachableError } from '@muster/client';
 import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
-import { turnHolder } from '@muster/core/recovery';
-import { isOwnAddress, readApiTls, tlsPaths, urlOf, writeMembership } from '@muster/host';
+import { serverInMaintenance } from '@muster/core/recovery';
+import { isOwnAddress, readApiTls, tlsPaths, serviceUrl, writeMembership } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { removeNames, removeStore, storeDirectory, storedTrees } from '@muster/provision';
+import {
+  removeNamesFromHostsFiles,
+  removeTreeStore,
+  treeStoreDirectory,
+  listStoredTrees,
+} from '@muster/provision';
 import type { EtcdAdmin, Roster } from '@muster/registry';
 import { isPermissionDenied } from '@muster/registry';
 import {
@@ -56,11 +61,11 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   step('disabling the services');
   await disableServices();
   await removeUnits(setup);
-  const problem = await removeNames(config);
+  const problem = await removeNamesFromHostsFiles(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
   // Only an unforced leave from a surviving cluster has verified that a keeper has the trees.
   const mayHaveOnlyCopies = isForced || leaving !== 'released';
-  const store = await removeStore(config.state, { mayHaveOnlyCopies });
+  const store = await removeTreeStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
   const backups = await deleteOrArchiveBackups(config.state, { mayBeLast: leaving !== 'released' });
   if (leaving === 'released' && (await etcd.token()) !== null)
@@ -76,7 +81,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
     say(`${backups} has a cluster's backups and keys. Remove it when you no longer need it.`);
   }
   if (store === 'kept') {
-    const directory = storeDirectory(config.state);
+    const directory = treeStoreDirectory(config.state);
     say(
       `${directory} may have the only copy of units' files. Remove it when you no longer need it.`,
     );
@@ -117,7 +122,7 @@ async function signOff(
       });
       const handed = Promise.all([
         connection.registry.units.cluster(),
-        storedTrees(config.state),
+        listStoredTrees(config.state),
       ]).then(([view, onDisk]) => handOverTrees(setup, view, { limitMs, onDisk }));
       await handed.catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);
@@ -206,7 +211,7 @@ async function takeTurn(
 /** Checks that musterd runs on another server, which has to lead and remove this one. */
 async function assertOneRuns({ config }: Setup, servers: Roster['servers']): Promise<void> {
   const tls = { ...(await readApiTls(tlsPaths(config.state, 'api'))), servername: serverName };
-  const endpoint = servers.map(({ address }) => urlOf(address, 'api')).join(',');
+  const endpoint = servers.map(({ address }) => serviceUrl(address, 'api')).join(',');
   await createApiClient({ endpoint, tls, timeoutMs: 5000 })
     .version()
     .catch((error: unknown) => {
@@ -311,7 +316,7 @@ function untilNoTurn(
   const wait = { what: 'the maintenance of etcd', hint, limitMs: 180_000 };
   return waitFor(setup, wait, async () => {
     const { turn, servers } = await roster.read();
-    const holder = servers.find(({ machine }) => machine === turnHolder(turn));
+    const holder = servers.find(({ machine }) => machine === serverInMaintenance(turn));
     if (holder === undefined || holder.machine === except) return true;
     throw new SetupError(`${holder.hostname} has the turn`);
   });

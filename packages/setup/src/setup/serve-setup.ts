@@ -7,17 +7,17 @@ import type { SetupMessage, SetupRequest } from '@muster/core';
 import {
   acquireInstanceLock,
   AlreadyRunningError,
-  clonedProblem,
+  machineIdMismatchMessage,
   ConfigError,
   createClock,
-  leavingProblem,
-  loadOperatorConfig,
+  leaveInProgressMessage,
+  loadConfigWithoutMembership,
   loadSystemConfig,
   prepareDirectories,
-  readFacts,
+  readSystemFacts,
   readMembership,
   restoreMarkPath,
-  restoringProblem,
+  restoreInterruptedMessage,
   systemctl,
 } from '@muster/host';
 import type { Config, Membership } from '@muster/host';
@@ -68,13 +68,13 @@ async function prepare(
   const problem = await checkUnitIsLoadable(musterdService);
   if (problem !== null) throw new SetupError(problem);
   const config = await readServiceConfig(request);
-  const facts = await readFacts(null);
+  const facts = await readSystemFacts(null);
   await prepareDirectories(config);
   await lock(config);
   await assertNoUnmanagedMusterd(config.state);
   const isRestore = request.verb === 'restore' || request.verb === 'recover';
   if (!isRestore && existsSync(restoreMarkPath(config.state))) {
-    throw new SetupError(restoringProblem);
+    throw new SetupError(restoreInterruptedMessage);
   }
   return {
     config,
@@ -100,7 +100,7 @@ async function readServiceConfig({ verb }: SetupRequest): Promise<Config> {
   const env = Object.fromEntries(variables.map((m) => [m[1] ?? m[3] ?? '', m[2] ?? m[4]]));
   // `accept` also works for a cluster that was set up by hand.
   if (verb === 'accept') return loadSystemConfig(env);
-  const { config, problems } = await loadOperatorConfig(env);
+  const { config, problems } = await loadConfigWithoutMembership(env);
   if (verb !== 'leave' && problems.length > 0) throw new ConfigError(problems);
   if (config.state === stateDirectory) return config;
   throw new SetupError(
@@ -125,8 +125,9 @@ async function ownMembership(request: SetupRequest, machine: string): Promise<Me
   if (typeof read === 'string' || read.machine !== machine) {
     // A forced leave ignores the membership, so that a clone cannot remove its original.
     if (request.verb === 'leave' && request.isForced) return null;
-    throw new SetupError(typeof read === 'string' ? read : clonedProblem(read));
+    throw new SetupError(typeof read === 'string' ? read : machineIdMismatchMessage(read));
   }
-  if (read.leaving !== undefined && request.verb !== 'leave') throw new SetupError(leavingProblem);
+  if (read.leaving !== undefined && request.verb !== 'leave')
+    throw new SetupError(leaveInProgressMessage);
   return read;
 }

@@ -7,10 +7,10 @@ import { messageOf } from '@muster/core';
 import {
   acquireInstanceLock,
   AlreadyRunningError,
-  roleKey,
-  runProgram,
+  roleMetadataKey,
+  runProgramOrThrow,
   systemctl,
-  systemdVersionIn,
+  systemdVersionFromMaps,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { etcdService, installedEtcdVersion, untestedEtcdWarning } from '@muster/servers';
@@ -61,7 +61,7 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
   step('enabling the services');
   // A system extension has no installation script that could create the groups.
   if (existsSync('/usr/lib/sysusers.d/muster.conf'))
-    await runProgram('systemd-sysusers', 'muster.conf');
+    await runProgramOrThrow('systemd-sysusers', 'muster.conf');
   const units =
     role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
   const warning = units.includes(etcdService)
@@ -74,7 +74,7 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
   const client = localApiClient(setup);
   const isPresent = async (): Promise<boolean> => {
     const own = (await client.machines()).find(({ id }) => id === facts.id);
-    return !config.agent.enabled || (own?.awaySince === null && roleKey in own.metadata);
+    return !config.agent.enabled || (own?.awaySince === null && roleMetadataKey in own.metadata);
   };
   try {
     // A socket unit may have started a musterd that does not know of the membership yet.
@@ -109,7 +109,7 @@ async function readSystemWarnings(): Promise<string[]> {
 
 /** The arguments are the contents of /proc/1/maps and /sys/fs/selinux/enforce. */
 export function systemWarnings(maps: string, enforce: string): string[] {
-  const version = systemdVersionIn(maps) ?? credstoreVersion;
+  const version = systemdVersionFromMaps(maps) ?? credstoreVersion;
   return [
     version < credstoreVersion &&
       `systemd ${version} skips LoadCredential=NAME without an error: write LoadCredential=NAME:/run/credstore/NAME for units that may run here`,

@@ -1,6 +1,6 @@
 import type { Clock, EtcdMember, Log } from '@muster/core';
 import { FailoverStore } from '@muster/registry';
-import type { Member, Store } from '@muster/registry';
+import type { MemberConnection, Store } from '@muster/registry';
 import type { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
 import type { LinkOptions } from './link.ts';
@@ -40,7 +40,7 @@ export function connect(options: ConnectOptions): Store {
   return Object.assign(failover, { members: { probe, locate: () => Promise.resolve([]) } });
 }
 
-async function ask(member: Member, key: string): Promise<EtcdMember> {
+async function ask(member: MemberConnection, key: string): Promise<EtcdMember> {
   const answers = await member.txn({ success: [{ type: 'get', range: { key, end: null } }] }).then(
     () => true,
     () => false,

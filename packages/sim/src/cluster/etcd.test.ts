@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore, NoAnswerError } from '@muster/registry';
-import type { Member, Txn } from '@muster/registry';
+import type { MemberConnection, Txn } from '@muster/registry';
 import { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
 import { Network } from './network.ts';
@@ -24,7 +24,7 @@ async function start() {
   const network = new Network(clock, random);
   const direct = store.connect('test');
   const { lease } = await direct.grantLease(8);
-  const link = (machine: string, to: string): Member => {
+  const link = (machine: string, to: string): MemberConnection => {
     const member = etcd.members.find(({ id }) => id === to);
     if (member === undefined) throw new Error(`${to} has no member`);
     const route = new MemberRoute({ machine, member, etcd, clock, random });

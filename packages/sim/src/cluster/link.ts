@@ -2,7 +2,7 @@ import type { Revision } from '@muster/core';
 import type { VirtualClock } from '@muster/core/testing';
 import { NoAnswerError } from '@muster/registry';
 import type {
-  Member,
+  MemberConnection,
   Store,
   Txn,
   TxnResult,
@@ -50,7 +50,7 @@ const lost = Symbol('lost');
  * Connects a process to one endpoint of etcd. On the simulated network, calls and events may be late
  * or lost.
  */
-export function linkTo(options: LinkOptions): Member {
+export function linkTo(options: LinkOptions): MemberConnection {
   const { process, store, route } = options;
   const send = <T>(call: Call<T>, deadlineMs = callDeadlineMs): Promise<T> =>
     process.call(() => attempt(options, deadlineMs, call));

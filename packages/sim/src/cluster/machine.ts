@@ -1,15 +1,15 @@
-import type { Agent, ShutdownEnd } from '@muster/agent';
+import type { Agent, ShutdownWaitResult } from '@muster/agent';
 import type { Log, Metadata, Prober, UnitCheckpoint } from '@muster/core';
 import type { VirtualClock } from '@muster/core/testing';
 import {
   MemoryAssignmentStore,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   openRegistryOn,
 } from '@muster/registry';
 import type { MemoryStore, Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore, MemoryPortStore } from '@muster/systemd';
-import type { BootNotes } from '@muster/updates';
+import type { BootState } from '@muster/updates';
 import { runMusterd } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import { connect } from './connect.ts';
@@ -57,7 +57,7 @@ interface Running {
   readonly process: SimProcess;
   readonly registry: Registry;
   readonly stop: AbortController;
-  readonly done: Promise<ShutdownEnd>;
+  readonly done: Promise<ShutdownWaitResult>;
 }
 
 /** The default of `machine.ttl`, with which `runMusterd` registers. */
@@ -76,11 +76,11 @@ export class SimMachine {
   readonly systemd: FakeSystemd;
   readonly bus: FlakyBus;
   readonly #options: SimMachineOptions;
-  readonly #knownStore = new MemoryKnownStore();
+  readonly #knownStore = new MemoryIdentityStore();
   readonly #leaseStore = new MemoryLeaseStore();
   readonly #portStore = new MemoryPortStore();
   readonly #assignments = new MemoryAssignmentStore();
-  readonly #bootNotes: { saved: BootNotes | null } = { saved: null };
+  readonly #bootNotes: { saved: BootState | null } = { saved: null };
   #duplicateMachine: { bootId: string | null } = { bootId: null };
   #checkpoints: MemoryCheckpointStore;
   #boot = 1;

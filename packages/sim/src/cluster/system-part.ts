@@ -1,8 +1,8 @@
 import type { Agent } from '@muster/agent';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
-import { SystemLoop, SystemState } from '@muster/updates';
-import type { BootNotes } from '@muster/updates';
+import { RebootController, OsStateReporter } from '@muster/updates';
+import type { BootState } from '@muster/updates';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };
@@ -10,7 +10,7 @@ interface SystemPartOptions {
   readonly systemd: Systemd;
   readonly clients: Agent['leaving'];
   /** The file in /run. */
-  readonly notes: { saved: BootNotes | null };
+  readonly notes: { saved: BootState | null };
   readonly reboot: () => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
@@ -22,7 +22,7 @@ export async function runSystemPart(
   signal: AbortSignal,
 ): Promise<void> {
   const { machine, registry, systemd, clients, notes, reboot, clock, log } = options;
-  const state = new SystemState({
+  const state = new OsStateReporter({
     bootId: machine.bootId,
     kernel: 'simulated',
     file: {
@@ -35,7 +35,7 @@ export async function runSystemPart(
   });
   await state.restore();
   const none = (): Promise<never[]> => Promise.resolve([]);
-  await new SystemLoop({
+  await new RebootController({
     state,
     host: {
       bootedAt: () => Promise.resolve(clock.now()),

@@ -1,10 +1,10 @@
-import type { Campaign, Leadership, PlacementChange } from '@muster/core';
+import type { LeaderCampaign, Leadership, PlacementChange } from '@muster/core';
 
 /** A defect that a test plants in muster, to show that an invariant notices it. */
 export type Defect = (change: PlacementChange) => PlacementChange;
 
 /** Returns a campaign whose leader writes each change as the defect has made it. */
-export function withDefect(campaign: Campaign, defect: Defect): Campaign {
+export function withDefect(campaign: LeaderCampaign, defect: Defect): LeaderCampaign {
   const defective = (leadership: Leadership): Leadership =>
     new Proxy(leadership, {
       get(target, name): unknown {

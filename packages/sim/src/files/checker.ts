@@ -1,5 +1,5 @@
 import type { Digest } from '@muster/core/files';
-import { treesAtPaths } from '@muster/provision';
+import { treeDigestsInText } from '@muster/provision';
 import type { KeyEvent } from '@muster/registry';
 import type { Disk } from './disk.ts';
 import { shown, treesOf } from './releases.ts';
@@ -80,7 +80,7 @@ export class TreeChecker {
     const mayEnd = isDestroyed || (isElsewhere && !isGlobal(text));
     this.#runs.set(`${disk.id}/${unit}`, { texts: new Set([next]), mayEnd });
     if (!isGlobal(text)) this.#mayEnd(unit, disk);
-    const bound = treesAtPaths(text);
+    const bound = treeDigestsInText(text);
     const lacking = treesOf(text).find(
       (each) => !bound.includes(each) || !this.#has(disk, unit, each),
     );

@@ -1,4 +1,9 @@
-import { applyProject, destroyUnits, keepTree, receiversOf } from '@muster/api';
+import {
+  applyProject,
+  destroyUnits,
+  storeAndReplicateTree,
+  rankKeepersForUpload,
+} from '@muster/api';
 import type { Manifest } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
 import type { ProjectRequest } from '@muster/protocol';
@@ -69,7 +74,7 @@ export class FilesClient {
     const { disks, clock, say, count } = this.#scene;
     const { digest } = manifest;
     const snapshot = (await units.cluster()).snapshot();
-    const receivers = receiversOf(snapshot, digest, via.id).map(({ id }) => id);
+    const receivers = rankKeepersForUpload(snapshot, digest, via.id).map(({ id }) => id);
     const isKept = receivers.some((id) => snapshot.treeCopies.get(id)?.has(digest));
     if (isKept && snapshot.trees.get(digest)?.isSafe === true) return;
     const keeper = receivers
@@ -105,7 +110,7 @@ export class FilesClient {
       self,
       signal: gone.signal,
     };
-    await keepTree(context, served, {
+    await storeAndReplicateTree(context, served, {
       manifest,
       files: { selection, chunks: chunks() },
       downloads: [],

@@ -2,8 +2,8 @@ import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
 import type { Digest, TreeStore } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
-import { assignedTrees, MachineTrees, treesAtPaths } from '@muster/provision';
-import type { TreeNotes, TreeParts } from '@muster/provision';
+import { assignedTrees, MachineTrees, treeDigestsInText } from '@muster/provision';
+import type { TreeTimestampsByDigest, MachineTreesOptions } from '@muster/provision';
 import { factsOf } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import { memoryUnitHost } from '../in-memory/unit-host.ts';
@@ -21,7 +21,7 @@ interface DiskOptions {
   readonly diskBytes: number;
   /** See `SchedulerOptions.servers`. null: the leader picks the keepers. */
   readonly servers: readonly string[] | null;
-  readonly peers: (process: SimProcess) => TreeParts['peers'];
+  readonly peers: (process: SimProcess) => MachineTreesOptions['peers'];
   readonly onRemoved: (digest: Digest) => void;
   /** Makes the machine, whose musterd gets the parts that `extend` returns. */
   readonly machine: (extend: Disk['extend']) => SimMachine;
@@ -38,7 +38,7 @@ export class Disk {
   /** The content of `assignments.json`. */
   cached: CachedAssignments | null = null;
   readonly #options: DiskOptions;
-  #notes: TreeNotes | null = null;
+  #notes: TreeTimestampsByDigest | null = null;
   #served: TreeStore | null = null;
 
   constructor(options: DiskOptions) {
@@ -65,7 +65,7 @@ export class Disk {
 
   mounted(): Digest[] {
     const texts = unitNames.map((unit) => this.running(unit) ?? '');
-    return [...texts.flatMap(treesAtPaths), ...this.strays];
+    return [...texts.flatMap(treeDigestsInText), ...this.strays];
   }
 
   /** Adds the real loops for trees to a musterd that starts. */
@@ -92,12 +92,12 @@ export class Disk {
       peers: peers(process),
       inUse: ofProcess(process, {
         assigned: () => assignedTrees(registry.agent, assignments),
-        installed: async () => [...systemd.texts.values()].flatMap(treesAtPaths),
+        installed: async () => [...systemd.texts.values()].flatMap(treeDigestsInText),
         mounted: async () => this.mounted(),
       }),
       notes: ofProcess(process, {
         load: async () => this.#notes,
-        save: async (notes: TreeNotes) => void (this.#notes = notes),
+        save: async (notes: TreeTimestampsByDigest) => void (this.#notes = notes),
       }),
       roomBytes: async () => this.store.roomBytes(),
       onRoom: (isLacking) => {
@@ -115,7 +115,7 @@ export class Disk {
     return { ...parts, assignments, trees, unitHost, facts, scheduler, offlineMs };
   }
 
-  #storeOf(process: SimProcess, ended: AbortSignal): TreeParts['store'] {
+  #storeOf(process: SimProcess, ended: AbortSignal): MachineTreesOptions['store'] {
     const { store } = this;
     // A process that has died must not keep the store locked.
     const refusal = new Promise<boolean>((resolve) => {

@@ -1,7 +1,7 @@
 import { NotFoundError } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Digest, Selection, TreeStore } from '@muster/core/files';
-import type { TreeParts } from '@muster/provision';
+import type { Digest, FileSelection, TreeStore } from '@muster/core/files';
+import type { MachineTreesOptions } from '@muster/provision';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';
 import type { Disk } from './disk.ts';
@@ -17,7 +17,7 @@ interface Wire {
 const silenceMs = 600_000;
 
 /** Lets a musterd ask the others for trees, as their APIs would answer. */
-export function peersOf(wire: Wire, process: SimProcess): TreeParts['peers'] {
+export function peersOf(wire: Wire, process: SimProcess): MachineTreesOptions['peers'] {
   const { clock, random, disks, count } = wire;
   /** Takes the time of one message. It does not end while the holder cannot answer. */
   const travel = async (disk: Disk, holder: SimProcess | null, signal: AbortSignal) => {
@@ -44,7 +44,7 @@ export function peersOf(wire: Wire, process: SimProcess): TreeParts['peers'] {
         if (manifest === null) throw new NotFoundError(`${id} does not have the tree`);
         return manifest;
       },
-      async *readTree(digest: Digest, selection: Selection, signal: AbortSignal) {
+      async *readTree(digest: Digest, selection: FileSelection, signal: AbortSignal) {
         const holder = disk.machine.process;
         const store = await reach(disk, digest, signal);
         if (disk.manner === 'busy') throw Object.assign(new Error('it is busy'), { code: 'busy' });

@@ -1,12 +1,12 @@
 import type { Agent } from '@muster/agent';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { DesiredState, Unit, UnitCounts, UnitState } from '@muster/core';
+import type { DesiredState, Unit, RestartCounters, UnitState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import {
-  keyOf,
+  eventKey,
   MemoryAssignmentStore,
   MemoryKeptFiles,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   MemoryStore,
   openFakeRegistry,
@@ -42,7 +42,7 @@ export class MemoryMachine {
   agent: Agent | undefined;
   readonly credentials = new MemoryCredentialFiles();
   readonly #cluster: MemoryCluster;
-  readonly #knownStore = new MemoryKnownStore();
+  readonly #knownStore = new MemoryIdentityStore();
   readonly #portStore = new MemoryPortStore();
   readonly #leaseStore = new MemoryLeaseStore();
   /** The cached assignments on the disk. */
@@ -186,7 +186,7 @@ export class MemoryCluster {
   constructor(count: number, { leasesExpire = false } = {}) {
     this.store = new MemoryStore({
       ...(leasesExpire ? { clock: this.clock } : {}),
-      onCommit: (events, _, by) => this.onCommit(events.map(keyOf), by),
+      onCommit: (events, _, by) => this.onCommit(events.map(eventKey), by),
     });
     if (leasesExpire) this.#endLeases();
     this.machines = Array.from({ length: count }, (_, i) => new MemoryMachine(this, `m${i + 1}`));
@@ -242,7 +242,11 @@ export class MemoryCluster {
   }
 
   /** Requests restarts or starts of a unit by changing its counters, as the API does. */
-  async changeCounters(name: string, count: (unit: Unit) => UnitCounts, via = 1): Promise<void> {
+  async changeCounters(
+    name: string,
+    count: (unit: Unit) => RestartCounters,
+    via = 1,
+  ): Promise<void> {
     const { units } = this.machine(via).registry;
     const found = (await units.units([name])).get(name);
     if (found?.file == null) throw new Error(`there is no ${name}`);

@@ -1,21 +1,21 @@
 import {
   Agent,
   AssignmentCache,
-  CredentialKeeper,
-  fetchFromStore,
-  KeptFiles,
+  CredentialController,
+  credentialFetcherForEtcd,
+  KeptUnitFileCollector,
   OfflineStart,
-  offlineStartBarrier,
-  OwnAddresses,
-  untilUnitsEnded,
+  offlineStartBlocker,
+  LocalAddressWatcher,
+  waitForUnitsAtShutdown,
 } from '@muster/agent';
-import type { CredentialFiles, LocalProxy, ShutdownEnd } from '@muster/agent';
+import type { CredentialFiles, LocalProxy, ShutdownWaitResult } from '@muster/agent';
 import { DuplicateMachineError } from '@muster/core';
 import type {
-  Campaign,
+  LeaderCampaign,
   AssignmentStore,
   Clock,
-  Containers,
+  ContainerRuntime,
   LeaseStore,
   Log,
   Metadata,
@@ -23,9 +23,9 @@ import type {
   Prober,
   Systemd,
 } from '@muster/core';
-import type { TreeSupply, UnitHost } from '@muster/core/files';
+import type { TreeProvider, TreeMountHost } from '@muster/core/files';
 import type { KeptFileStore } from '@muster/core/recovery';
-import type { PortStore } from '@muster/core/routes';
+import type { AutoPortStore } from '@muster/core/routes';
 import { MemoryKeptFiles } from '@muster/registry';
 import type { MachineFacts, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
@@ -42,16 +42,16 @@ export interface MusterdParts {
   readonly systemd: Systemd;
   readonly prober: Prober;
   /** Absent: the machine has no podman. */
-  readonly containers?: Containers | undefined;
+  readonly containers?: ContainerRuntime | undefined;
   /** Absent: units with files are not started. */
-  readonly trees?: TreeSupply | undefined;
+  readonly trees?: TreeProvider | undefined;
   readonly proxy?: LocalProxy;
-  readonly unitHost?: UnitHost | undefined;
+  readonly unitHost?: TreeMountHost | undefined;
   /** Absent: units start without credentials. */
   readonly credentialFiles?: CredentialFiles;
   readonly checkpoints: CheckpointStore;
   /** Absent: ports are chosen anew after a boot. */
-  readonly portStore?: PortStore;
+  readonly portStore?: AutoPortStore;
   readonly leaseStore: LeaseStore;
   readonly assignments: AssignmentStore;
   /** Absent: the files of kept units do not outlive this musterd. */
@@ -65,7 +65,7 @@ export interface MusterdParts {
   /** Called with the agent before it runs. */
   readonly onAgent?: (agent: Agent) => void;
   /** Lets a test change what the leader writes. */
-  readonly alterCampaign?: (campaign: Campaign) => Campaign;
+  readonly alterCampaign?: (campaign: LeaderCampaign) => LeaderCampaign;
   /** These three replace the defaults. */
   readonly offlineMs?: number;
   readonly scheduler?: Partial<SchedulerOptions>;
@@ -84,7 +84,10 @@ export interface MusterdParts {
  * its units have ended and were handed over. `cancelled`: only musterd stops, and its units run on.
  * The caller may then call `presence.park`.
  */
-export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Promise<ShutdownEnd> {
+export async function runMusterd(
+  parts: MusterdParts,
+  signal: AbortSignal,
+): Promise<ShutdownWaitResult> {
   const { registry, leaseStore, assignments, duplicateMachine, clock, log } = parts;
   const { bootId } = parts.machine;
   const lease = await leaseStore.load();
@@ -94,11 +97,16 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     clock,
     log,
     afterMs: parts.offlineMs ?? offlineMs,
-    barrier: offlineStartBarrier({ bootId, lease, refusedIn: duplicateMachine.bootId }),
+    barrier: offlineStartBlocker({ bootId, lease, refusedIn: duplicateMachine.bootId }),
   });
   const { systemd, checkpoints } = parts;
   const store = parts.keptFiles ?? new MemoryKeptFiles();
-  const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log });
+  const keptFiles = new KeptUnitFileCollector({
+    registry: registry.agent,
+    store,
+    assignments,
+    log,
+  });
   const agent = new Agent({
     registry: registry.agent,
     systemd,
@@ -110,7 +118,7 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
     unitHost: parts.unitHost,
     credentials: credentialsOf(parts, keptFiles),
     keptFiles,
-    addresses: new OwnAddresses(parts.machine.id, registry.addresses, clock),
+    addresses: new LocalAddressWatcher(parts.machine.id, registry.addresses, clock),
     proxies: registry.proxy,
     checkpoints,
     clock,
@@ -150,10 +158,15 @@ export async function runMusterd(parts: MusterdParts, signal: AbortSignal): Prom
   return end;
 }
 
-async function untilMayEnd({ systemd, registry, clock, log }: MusterdParts): Promise<ShutdownEnd> {
+async function untilMayEnd({
+  systemd,
+  registry,
+  clock,
+  log,
+}: MusterdParts): Promise<ShutdownWaitResult> {
   if (!(await systemd.isStopping().catch(() => false))) return 'cancelled';
   void registry.presence.announceShutdown();
-  return untilUnitsEnded({ systemd, clock, log, onWait: () => undefined });
+  return waitForUnitsAtShutdown({ systemd, clock, log, onWait: () => undefined });
 }
 
 function untilAborted(signal: AbortSignal): Promise<void> {
@@ -165,12 +178,18 @@ function untilAborted(signal: AbortSignal): Promise<void> {
 
 function credentialsOf(
   { registry, credentialFiles: files, clock, log }: MusterdParts,
-  kept: KeptFiles,
-): CredentialKeeper | undefined {
+  kept: KeptUnitFileCollector,
+): CredentialController | undefined {
   if (files === undefined) return undefined;
   const store = registry.units.credentials;
   const sources = { registry: registry.agent, watched: registry.credentials, store, kept };
-  return new CredentialKeeper({ ...sources, files, fetch: fetchFromStore(store), clock, log });
+  return new CredentialController({
+    ...sources,
+    files,
+    fetch: credentialFetcherForEtcd(store),
+    clock,
+    log,
+  });
 }
 
 function schedulerOf(parts: MusterdParts): Scheduler {

@@ -1,8 +1,8 @@
-import type { UnitHost } from '@muster/core/files';
+import type { TreeMountHost } from '@muster/core/files';
 import type { FakeSystemd } from '@muster/systemd';
 
 /** Returns the host of a systemd in memory, on which trees can be mounted anywhere. */
-export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): UnitHost {
+export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): TreeMountHost {
   return {
     isUserManager: false,
     specifiers: {},

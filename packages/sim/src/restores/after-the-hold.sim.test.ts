@@ -1,6 +1,6 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import { previewAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/recovery';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 
@@ -113,7 +113,7 @@ test('the preview marks a sticky unit that starts on a machine which no longer h
   await cluster.destroy('db.service');
   await cluster.restore(backup);
   await cluster.bringBack();
-  expect(previewAcceptance(await cluster.snapshot()).copies).toEqual([
+  expect(previewRestoreAcceptance(await cluster.snapshot()).copies).toEqual([
     { unit: 'db.service', machine: 'm2', outcome: 'starts', mayHaveOldData: true },
     { unit: 'lock.service', machine: 'm2', outcome: 'starts' },
   ]);

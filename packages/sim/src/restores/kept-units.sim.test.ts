@@ -1,5 +1,5 @@
-import { countRestart, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import { previewAcceptance } from '@muster/core/recovery';
+import { bumpRestartCounter, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
+import { previewRestoreAcceptance } from '@muster/core/recovery';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 
@@ -72,7 +72,7 @@ describe('units that have changed since the backup', () => {
     await cluster.write('launched.service', on(2));
     await cluster.write('new.service', on(2, 3));
     await cluster.destroy('old.service');
-    await cluster.changeCounters('same.service', countRestart);
+    await cluster.changeCounters('same.service', bumpRestartCounter);
     jobs = await restore(backup);
   });
 
@@ -153,7 +153,7 @@ describe('units that have changed since the backup', () => {
 
   test('a restart is carried out although the counter has gone back', async () => {
     await cluster.accept();
-    await cluster.changeCounters('same.service', countRestart);
+    await cluster.changeCounters('same.service', bumpRestartCounter);
     expect(jobs()).toEqual(['start old.service m2', 'restart same.service m2']);
   });
 
@@ -286,7 +286,12 @@ test('the brake does not hold back the units of machines that are not back', asy
   await cluster.start();
   for (const unit of 'abcde') await cluster.write(`${unit}.service`, text(1));
   await restore(cluster.store.backup(), [1]);
-  expect(previewAcceptance(await cluster.snapshot()).missing).toEqual(['m2', 'm3', 'm4', 'm5']);
+  expect(previewRestoreAcceptance(await cluster.snapshot()).missing).toEqual([
+    'm2',
+    'm3',
+    'm4',
+    'm5',
+  ]);
   await cluster.accept();
   expect(await cluster.machine(1).up()).toHaveLength(5);
 });
@@ -295,7 +300,7 @@ test('MUSTER_EPOCH rises with each restore of one backup', async () => {
   await cluster.write('db.service', text(1, 'MachineID=m2\nOnPartition=stop'));
   await cluster.write('job.service', text(1, 'MachineID=m2\nOnPartition=stop'), 'loaded');
   const backup = cluster.store.backup();
-  await cluster.changeCounters('db.service', countRestart);
+  await cluster.changeCounters('db.service', bumpRestartCounter);
   const { systemd } = cluster.machine(2);
   for (let round = 0; round < 2; round += 1) {
     const before = systemd.epochOf('db.service') ?? Infinity;
@@ -327,7 +332,7 @@ describe('a job with Once=yes that has run since the backup', () => {
     await allowOnly(0);
     await cluster.write('job.service', job);
     await restore(cluster.store.backup());
-    expect(previewAcceptance(await cluster.snapshot()).copies).toEqual([
+    expect(previewRestoreAcceptance(await cluster.snapshot()).copies).toEqual([
       { unit: 'job.service', machine: null, outcome: 'starts', mayRunAgain: true },
     ]);
   });
@@ -382,7 +387,7 @@ test('a global unit is kept on each machine by itself', async () => {
 test('units are kept on a store that an operator has restored, whose revision has gone back', async () => {
   await cluster.write('same.service', on(2));
   const backup = cluster.store.backup();
-  await cluster.changeCounters('same.service', countRestart);
+  await cluster.changeCounters('same.service', bumpRestartCounter);
   for (const unit of ['a', 'b']) await cluster.write(`${unit}.service`, on(2));
   await cluster.restore(backup, false);
   const jobs = cluster.watchJobs();

@@ -1,4 +1,4 @@
-import { countRestart, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
+import { bumpRestartCounter, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { DesiredState, Unit, UnitWrite } from '@muster/core';
 import type { Random } from '../random.ts';
 import type { RestoredCluster } from './restored-cluster.ts';
@@ -57,5 +57,5 @@ function countsAfter(
 ): { restarts: number } {
   if (before === undefined) return { restarts: 0 };
   const isStop = before.desiredState === 'launched' && desiredState !== 'launched';
-  return isStop || isRestart ? countRestart(before) : { restarts: before.restarts };
+  return isStop || isRestart ? bumpRestartCounter(before) : { restarts: before.restarts };
 }

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { keptCopies, previewAcceptance } from '@muster/core/recovery';
-import type { HoldState, Restore } from '@muster/core/recovery';
+import { keptCopies, previewRestoreAcceptance } from '@muster/core/recovery';
+import type { RestoreHoldState, Restore } from '@muster/core/recovery';
 import type { MemoryStore } from '@muster/registry';
 import { MemoryCluster } from '../in-memory/cluster.ts';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
@@ -88,7 +88,7 @@ export class RestoredCluster extends MemoryCluster {
 
   /** Returns `UNIT MACHINE OUTCOME` for each line of the preview. */
   async preview(): Promise<string[]> {
-    const { copies } = previewAcceptance(await this.snapshot());
+    const { copies } = previewRestoreAcceptance(await this.snapshot());
     return copies.map(({ unit, machine, outcome }) => `${unit} ${machine} ${outcome}`);
   }
 
@@ -101,7 +101,7 @@ export class RestoredCluster extends MemoryCluster {
       );
   }
 
-  #setHold(hold: HoldState): void {
+  #setHold(hold: RestoreHoldState): void {
     this.store.put('/muster/restore', JSON.stringify({ ...this.#record, hold }));
   }
 }

@@ -1,4 +1,4 @@
-import { isHeld, keptCopies, previewAcceptance } from '@muster/core/recovery';
+import { isRestorePending, keptCopies, previewRestoreAcceptance } from '@muster/core/recovery';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
 import type { Invariant, Violation } from '../checks/invariants.ts';
 import { Random } from '../random.ts';
@@ -103,7 +103,7 @@ export class RestoresSimulation {
     await cluster.bringBack(this.#back);
     if (random.chance(0.3)) await this.#restartMusterd();
     if (jobs().length > 0) this.#report('K1', 'the hold', jobs().join(', '));
-    const preview = previewAcceptance(await cluster.snapshot());
+    const preview = previewRestoreAcceptance(await cluster.snapshot());
     for (const { unit, machine, outcome } of preview.copies) {
       this.#trace.say('preview', `${unit} ${machine} ${outcome}`);
       this.#count(`copies: ${outcome}`);
@@ -111,7 +111,8 @@ export class RestoresSimulation {
     await cluster.accept(random.between(0, 400));
     if (random.chance(0.5)) await this.#restartMusterd();
     await this.#pass(settleMs, async () => this.#checkCopies(before));
-    if (isHeld((await cluster.snapshot()).restore)) this.#report('K4', 'the hold', 'it lasts');
+    if (isRestorePending((await cluster.snapshot()).restore))
+      this.#report('K4', 'the hold', 'it lasts');
     const mayEnd = new Set([boundUnit, ...preview.rolling]);
     for (const job of jobs()) {
       const [type, unit = ''] = job.split(' ');

@@ -1,5 +1,5 @@
 import { applyProject } from '@muster/api';
-import { previewAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { ProjectRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { destroyUnits } from '../../../api/src/units/destroy-units.ts';
@@ -76,7 +76,7 @@ describe.each([
     const jobs = await restore(backups, moment);
     expect((await cluster.preview()).join()).toMatch(/job.service \w+ starts/);
     await request({ undo: 0, prune: true });
-    const preview = previewAcceptance(await cluster.snapshot());
+    const preview = previewRestoreAcceptance(await cluster.snapshot());
     expect(preview).toMatchObject({ copies: [], rolling: [], rollouts: [], undone: ['shop'] });
     await cluster.accept(60_000);
     expect([jobs(), await cluster.kept(), await done()]).toEqual([[], [], [1, 3]]);
@@ -133,7 +133,7 @@ test('what runs as the backup has it goes back, but only after the hold', async 
   const jobs = await restore(await apply({ ...app(2), 'new.service': text(2) }), assigned('new'));
   await request({ undo: 0, prune: true });
   expect(await cluster.preview()).toContain('new.service m2 stops');
-  expect([jobs(), previewAcceptance(await cluster.snapshot()).rolling]).toEqual([
+  expect([jobs(), previewRestoreAcceptance(await cluster.snapshot()).rolling]).toEqual([
     [],
     ['app.service'],
   ]);

@@ -1,4 +1,4 @@
-import type { Issuers } from '@muster/ingress';
+import type { CertificateIssuers } from '@muster/ingress';
 import type { Random } from '../random.ts';
 import type { RoutesScene } from './scene.ts';
 
@@ -29,7 +29,7 @@ export class CountingAuthority {
       this.#nextAt.set(name, order.nextAt);
   }
 
-  issuersOf(process: string): Issuers {
+  issuersOf(process: string): CertificateIssuers {
     const { clock, count } = this.#scene;
     const random = this.#random;
     const issue = (host: string) => {
@@ -45,7 +45,7 @@ export class CountingAuthority {
       createAuthority: async () => ({ cert: process, key: process }),
       issueInternal: async (_, host) => issue(host),
       createAccountKey: () => process.replace('.', '-'),
-      thumbprintOf: (key) => key.padEnd(43, 'x'),
+      accountThumbprint: (key) => key.padEnd(43, 'x'),
       answersChallenge: async () => random.chance(0.5),
       order: async ({ host }, signal) => {
         this.#asked(process, host);

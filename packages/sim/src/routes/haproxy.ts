@@ -1,17 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core';
 import type {
-  ProxyCommand,
-  ProxyHost,
+  HaproxyCommand,
+  HaproxyDriver,
   ProxyStructure,
-  RunningProxy,
-  StoredProxy,
+  HaproxyRuntimeState,
+  PersistedProxyState,
 } from '@muster/ingress';
-import { certificateFile, proxyFile } from '@muster/ingress';
+import { certificateFileName, renderHaproxyConfig } from '@muster/ingress';
 import type { Random } from '../random.ts';
 
 /** What a worker has read from the file, and was told since. */
-export interface Worker extends RunningProxy {
+export interface Worker extends HaproxyRuntimeState {
   /** The file without its servers and its hash. */
   readonly frame: string;
   readonly backends: Map<string, Map<string, boolean>>;
@@ -29,7 +29,7 @@ export function serversOf(worker: Worker | null, backend: string): string[] {
 }
 
 /** The HAProxy of one machine, with its directory. Both outlive musterd. */
-export class FakeHaproxy implements ProxyHost {
+export class FakeHaproxy implements HaproxyDriver {
   /** null: HAProxy does not run. */
   worker: Worker | null = null;
   isHung = false;
@@ -40,7 +40,7 @@ export class FakeHaproxy implements ProxyHost {
   /** server → when the last of its open requests ends */
   readonly #openUntil = new Map<string, number>();
   readonly #never = new AbortController().signal;
-  #stored: StoredProxy | null = null;
+  #stored: PersistedProxyState | null = null;
 
   constructor(clock: Clock, onReload: (old: Worker, next: Worker) => void) {
     this.#clock = clock;
@@ -52,7 +52,7 @@ export class FakeHaproxy implements ProxyHost {
     if (this.#stored === null) return null;
     const structure = this.#stored.trial ?? this.#stored.structure;
     if (this.#lacksKey(structure)) return null;
-    const text = proxyFile(structure, this.#stored.tables, site);
+    const text = renderHaproxyConfig(structure, this.#stored.tables, site);
     const backends: Worker['backends'] = new Map();
     for (const [lines, name = ''] of text.matchAll(/^backend ((?:host|path):.*)(?:\n .*)*/gm)) {
       const servers = [...lines.matchAll(/^ +server (\S+).*/gm)];
@@ -106,11 +106,11 @@ export class FakeHaproxy implements ProxyHost {
     return this.#isOpen(server) || backends.some((servers) => servers.get(server));
   }
 
-  async load(): Promise<StoredProxy | null> {
+  async load(): Promise<PersistedProxyState | null> {
     return this.#stored;
   }
 
-  async save(stored: StoredProxy): Promise<void> {
+  async save(stored: PersistedProxyState): Promise<void> {
     if (this.isDiskFull && !isDeepStrictEqual(stored, this.#stored))
       throw new Error('the disk is full');
     this.#stored = stored;
@@ -151,14 +151,14 @@ export class FakeHaproxy implements ProxyHost {
     return null;
   }
 
-  async inspect(): Promise<RunningProxy | null> {
+  async inspect(): Promise<HaproxyRuntimeState | null> {
     const worker = await this.#reach();
     if (worker === null) return null;
     const backends = new Map([...worker.backends].map(([name, all]) => [name, new Map(all)]));
     return { hash: worker.hash, isLeaving: worker.isLeaving, backends };
   }
 
-  async send(commands: readonly ProxyCommand[]): Promise<void> {
+  async send(commands: readonly HaproxyCommand[]): Promise<void> {
     const worker = await this.#reach();
     if (worker === null) throw new Error('HAProxy does not listen');
     for (const command of commands) {
@@ -191,6 +191,6 @@ export class FakeHaproxy implements ProxyHost {
 
 function keysOf({ hosts }: ProxyStructure): string[] {
   return hosts.flatMap(({ certificate }) =>
-    certificate === null ? [] : certificateFile(certificate),
+    certificate === null ? [] : certificateFileName(certificate),
   );
 }

@@ -1,6 +1,6 @@
 import type { Agent } from '@muster/agent';
 import { destroyUnits } from '@muster/api';
-import { backendOf } from '../../../ingress/src/haproxy/tables.ts';
+import { backendNameOf } from '../../../ingress/src/haproxy/tables.ts';
 import { request } from '../client.ts';
 import { requestForMachine } from '../machine-requests.ts';
 import { serversOf } from './haproxy.ts';
@@ -26,7 +26,7 @@ function found<T>(value: T | null | undefined): T {
 
 const unitsOf = ({ machine }: Site) => found(machine.registry).units;
 const mayGoDown = (site: Site) => found(agents.get(site)).leaving.mayGoDown();
-const servers = () => serversOf(entry.haproxy.worker, backendOf('blog.test/'));
+const servers = () => serversOf(entry.haproxy.worker, backendNameOf('blog.test/'));
 const blogOn = ({ machine }: Site) => machine.systemd.peek(blogUnit);
 const hasBlog = (site: Site) => blogOn(site)?.activeState === 'active';
 

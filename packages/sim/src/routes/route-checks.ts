@@ -1,4 +1,4 @@
-import { backendOf } from '@muster/ingress';
+import { backendNameOf } from '@muster/ingress';
 import { serversOf } from './haproxy.ts';
 import type { Worker } from './haproxy.ts';
 import type { RoutesScene } from './scene.ts';
@@ -34,7 +34,7 @@ export function checkReload(
   id: string,
   [old, next]: readonly [Worker, Worker],
 ): void {
-  const backend = backendOf(`${shopHost}/`);
+  const backend = backendNameOf(`${shopHost}/`);
   count('reloads');
   if (old.frame === next.frame) report('X2', [id], `${id} reloads for nothing but its tables`);
   if (old.backends.has(backend) && !next.backends.has(backend))
@@ -72,7 +72,7 @@ function wantedTables({ records }: RoutesScene, runs: StopChecker['runs']): Map<
       records.fields(`address/${unit}/${site.id}`).isFailing === true;
     if (!passes && !hasPassed) continue;
     const tables = passes ? up : failing;
-    for (const backend of routesIn(records.textAt(`state/${site.id}/${unit}`)).map(backendOf))
+    for (const backend of routesIn(records.textAt(`state/${site.id}/${unit}`)).map(backendNameOf))
       tables.set(backend, [...(tables.get(backend) ?? []), `${site.ip}:${port}`]);
   }
   return new Map([...failing, ...up]);

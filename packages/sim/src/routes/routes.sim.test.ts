@@ -1,4 +1,4 @@
-import type { Campaign } from '@muster/core';
+import type { LeaderCampaign } from '@muster/core';
 import { withDefect } from '../faults/planted.ts';
 import type { Defect } from '../faults/planted.ts';
 import { requestForMachine } from '../machine-requests.ts';
@@ -75,7 +75,9 @@ describe('a drain while a dependency is down', () => {
           withdraw: failing.map((machine) => ({ machine, reason: 'down' })),
         };
       };
-      Object.assign(parts, { alterCampaign: (campaign: Campaign) => withDefect(campaign, defect) });
+      Object.assign(parts, {
+        alterCampaign: (campaign: LeaderCampaign) => withDefect(campaign, defect),
+      });
     });
     expect(violation?.invariant).toBe('X5');
   });

@@ -1,8 +1,8 @@
-import { fetchFromStore } from '@muster/agent';
+import { credentialFetcherForEtcd } from '@muster/agent';
 import { VirtualClock } from '@muster/core/testing';
-import { CertificateKeeper, ProxyKeeper } from '@muster/ingress';
-import type { Issuers } from '@muster/ingress';
-import { keyOf, MemoryStore } from '@muster/registry';
+import { CertificateController, ProxyController } from '@muster/ingress';
+import type { CertificateIssuers } from '@muster/ingress';
+import { eventKey, MemoryStore } from '@muster/registry';
 import type { KeyEvent } from '@muster/registry';
 import { FakeProber, MemoryPortStore } from '@muster/systemd';
 import type { MusterdParts } from '../in-memory/musterd.ts';
@@ -32,7 +32,7 @@ export type Plant = (at: {
   parts: MusterdParts;
   site: Site;
   scene: RoutesScene;
-  issuers: Issuers;
+  issuers: CertificateIssuers;
 }) => void;
 
 export type Script = (scene: RoutesScene, advance: (ms: number) => Promise<void>) => Promise<void>;
@@ -131,18 +131,26 @@ export class RoutesSimulation {
     const extend: SimMachineOptions['extend'] = (parts, process, stopSignal) => {
       const { registry, clock, log } = parts;
       const issuers = this.#authority.issuersOf(process.name);
-      const certificates = new CertificateKeeper({
-        issuers: ofProcess(process, issuers, { synchronous: ['createAccountKey', 'thumbprintOf'] }),
+      const certificates = new CertificateController({
+        issuers: ofProcess(process, issuers, {
+          synchronous: ['createAccountKey', 'accountThumbprint'],
+        }),
         clock,
         log,
         stopSignal,
       });
-      const fetch = fetchFromStore(registry.units.credentials);
+      const fetch = credentialFetcherForEtcd(registry.units.credentials);
       this.#plant({ parts, site, scene, issuers });
       return {
         ...parts,
         portStore: ofProcess(process, portStore),
-        proxy: new ProxyKeeper({ host: ofProcess(process, haproxy), registry, fetch, clock, log }),
+        proxy: new ProxyController({
+          host: ofProcess(process, haproxy),
+          registry,
+          fetch,
+          clock,
+          log,
+        }),
         facts: isEntry ? { haproxy: '2.6.12' } : {},
         scheduler: { whileLeading: (access, signal) => certificates.run(access, signal) },
       };
@@ -196,7 +204,7 @@ export class RoutesSimulation {
   #committed(events: readonly KeyEvent[], by: string | null): void {
     const { records, say } = this.#scene;
     const keys = events
-      .filter((event) => keyOf(event).startsWith('/muster/'))
+      .filter((event) => eventKey(event).startsWith('/muster/'))
       .map((event) => records.apply(event));
     for (const key of keys) {
       if (/^(?:route|address|proxied)\//.test(key))

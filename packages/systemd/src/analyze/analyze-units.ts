@@ -5,13 +5,13 @@ import {
   checkUnitFile,
   checkUnitName,
   groupBy,
-  locateOptions,
+  optionsWithLineNumbers,
   mayBeQuadlet,
-  parseIfValid,
+  tryParseUnitFile,
   parseUnitName,
   readSystemdFindings,
   templateOf,
-  withServiceNames,
+  replaceQuadletNames,
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
 import { hostPaths } from '@muster/core/files';
@@ -118,12 +118,12 @@ function withoutNeedlessRefusal(
   findings: readonly SystemdFinding[],
 ): readonly SystemdFinding[] {
   const others = findings.filter(({ isRefusal }) => isRefusal !== true);
-  const file = others.length === findings.length ? null : parseIfValid(text);
+  const file = others.length === findings.length ? null : tryParseUnitFile(text);
   if (file === null) return findings;
   const unknown = parseUnitName(unit).isTemplate ? /%[iIfm]/ : /%m/;
   const lines = new Set(others.map(({ line }) => line));
   // For a continued option, systemd names the last line.
-  const isUncertain = [...locateOptions(text)].some(
+  const isUncertain = [...optionsWithLineNumbers(text)].some(
     ({ line, value }) => unknown.test(value) && lines.has(line + value.split('\n').length - 1),
   );
   return isUncertain || checkUnitFile(file, unit).systemdRefusals.length > 0 ? others : findings;
@@ -131,9 +131,9 @@ function withoutNeedlessRefusal(
 
 /** Replaces relative host paths, as the agent will. All lines keep their numbers. */
 function withFullPaths(text: string): string {
-  if (parseIfValid(text) === null) return text;
+  if (tryParseUnitFile(text) === null) return text;
   const lines = text.split('\n');
-  for (const option of locateOptions(text)) {
+  for (const option of optionsWithLineNumbers(text)) {
     const [found] = hostPaths({ options: [option] });
     const { section, name, value, line } = option;
     if (found?.isRelative === true && section === 'Service' && !value.includes('\n'))
@@ -146,5 +146,5 @@ function withFullPaths(text: string): string {
 function asService(text: string): string {
   if (!mayBeQuadlet(text)) return text;
   const hidden = text.replace(/^[ \t]*\[(Container|Pod|Image|Quadlet)\]/gm, '[X-$1]');
-  return `${withServiceNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
+  return `${replaceQuadletNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
 }

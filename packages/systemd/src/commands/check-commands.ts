@@ -40,7 +40,7 @@ interface CommandRequest {
 }
 
 /** How a check's command ended. `refused` means that systemd could not start it. */
-export type CommandEnd =
+export type CheckCommandResult =
   | { readonly type: 'exited'; readonly exit: ProcessExit }
   | { readonly type: 'timeout' }
   | { readonly type: 'refused'; readonly reason: string };
@@ -62,7 +62,7 @@ const graceMs = 5_000;
  * Runs the commands of checks, each in a generated oneshot. systemd loads its file for each probe
  * and unloads it afterwards, so that no daemon-reload is needed.
  */
-export class CheckCommands {
+export class CheckCommandRunner {
   readonly #options: CheckCommandOptions;
   readonly #unitDirectory: string;
   readonly #socketDirectory: string;
@@ -99,7 +99,7 @@ export class CheckCommands {
   async run(
     request: CommandRequest,
     signal: AbortSignal,
-  ): Promise<CommandEnd & { output: Buffer }> {
+  ): Promise<CheckCommandResult & { output: Buffer }> {
     const calls = this.#connect();
     const copy = this.#copyFor(request.unit, signal);
     await this.#write(copy, request, signal);
@@ -118,7 +118,7 @@ export class CheckCommands {
     for (const end of this.#waiting.values()) end('lost');
   }
 
-  async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CommandEnd> {
+  async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CheckCommandResult> {
     const calls = this.#connect();
     const { clock } = this.#options;
     const ended = new Promise<JobOutcome>((resolve) => this.#waiting.set(name, resolve));
@@ -146,7 +146,7 @@ export class CheckCommands {
     }
   }
 
-  async #readEnd(name: string): Promise<CommandEnd> {
+  async #readEnd(name: string): Promise<CheckCommandResult> {
     const [code, status, result] = await Promise.all(
       ['ExecMainCode', 'ExecMainStatus', 'Result'].map((property) =>
         this.#connect().property(name, serviceInterface, property),

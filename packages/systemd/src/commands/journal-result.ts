@@ -1,5 +1,5 @@
 import { exitCodes, parseRecord } from '@muster/core';
-import type { ProcessExit, UnitRun } from '@muster/core';
+import type { ProcessExit, UnitInvocation } from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 
@@ -17,7 +17,7 @@ export async function readRunResultFromJournal(
   { manager, env }: { readonly manager: ManagerKind; readonly env: Environment },
   unit: string,
   invocationId: string | null,
-): Promise<UnitRun | null> {
+): Promise<UnitInvocation | null> {
   const prefix = manager === 'user' ? 'USER_' : '';
   const args = [
     '--output=json',
@@ -33,7 +33,7 @@ export async function readRunResultFromJournal(
   return lastEndIn(stdout, `${prefix}INVOCATION_ID`);
 }
 
-function lastEndIn(output: string, idField: string): UnitRun | null {
+function lastEndIn(output: string, idField: string): UnitInvocation | null {
   const entries = output.split('\n').flatMap((line) => {
     const parsed = parseRecord(line, (f) => ({
       id: f.text(idField),

@@ -1,6 +1,6 @@
 import { lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
-import { unescapedName } from '@muster/core/files';
+import { unescapeUnitNamePart } from '@muster/core/files';
 
 /** A service from which a temporary one is derived, with the user and slice it really has. */
 export interface OriginalService {
@@ -91,10 +91,10 @@ export function expandNameSpecifiers(unit: string, value: string): string {
     '%n': `${stem}.service`,
     '%N': stem,
     '%p': prefix,
-    '%P': unescapedName(prefix),
+    '%P': unescapeUnitNamePart(prefix),
     '%j': last,
-    '%J': unescapedName(last),
-    '%f': instance === null ? `/${unescapedName(prefix)}` : '%f',
+    '%J': unescapeUnitNamePart(last),
+    '%f': instance === null ? `/${unescapeUnitNamePart(prefix)}` : '%f',
   };
   return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
 }

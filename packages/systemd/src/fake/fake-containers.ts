@@ -1,8 +1,8 @@
 import { neededImages, parseUnitFile } from '@muster/core';
-import type { Clock, Containers, QuadletSource } from '@muster/core';
+import type { Clock, ContainerRuntime, QuadletSource } from '@muster/core';
 
 /** A podman in memory. Its containers run until they are stopped. */
-export class FakeContainers implements Containers {
+export class FakeContainers implements ContainerRuntime {
   /** The images on the machine. */
   readonly images = new Set<string>();
   /** The images that can be pulled, and how many ms that takes. */

@@ -1,4 +1,4 @@
-import { SystemdUnavailableError, earlier } from '@muster/core';
+import { SystemdUnavailableError, earlierDeadlines } from '@muster/core';
 import type { Clock, LeaseDeadlines } from '@muster/core';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import type { FakeUnit } from './fake-unit.ts';
@@ -41,7 +41,7 @@ export class FakeGuard {
 
   /** @throws {SystemdUnavailableError} after `deafen(true)` */
   limitDeadlines(deadlines: LeaseDeadlines): void {
-    if (this.#deadlines !== null) this.setDeadlines(earlier(this.#deadlines, deadlines));
+    if (this.#deadlines !== null) this.setDeadlines(earlierDeadlines(this.#deadlines, deadlines));
   }
 
   /** @throws {SystemdUnavailableError} after `deafen(true)` */

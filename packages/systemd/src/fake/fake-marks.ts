@@ -1,15 +1,15 @@
 import { conditionNotMet, factsOf, isJobDone } from '@muster/core';
-import type { RunMark, RunStage } from '@muster/core';
+import type { JobRunMark, JobRunStage } from '@muster/core';
 
 /** The marks of jobs with `Once=yes`, and what the lines in their unit files do with them. */
 export class FakeMarks {
-  readonly #marks = new Map<string, RunMark>();
+  readonly #marks = new Map<string, JobRunMark>();
 
-  get(name: string): RunMark | null {
+  get(name: string): JobRunMark | null {
     return this.#marks.get(name) ?? null;
   }
 
-  set(name: string, mark: RunMark | null): void {
+  set(name: string, mark: JobRunMark | null): void {
     const before = this.get(name);
     if (mark === null) this.#marks.delete(name);
     else if (before?.run !== mark.run) this.#marks.set(name, mark);
@@ -29,7 +29,7 @@ export class FakeMarks {
   }
 
   /** Does nothing unless the mark is in the stage `from`. */
-  move(name: string, from: RunStage, to: RunStage): void {
+  move(name: string, from: JobRunStage, to: JobRunStage): void {
     const mark = this.get(name);
     if (mark?.stage === from) this.#marks.set(name, { ...mark, stage: to });
   }

@@ -1,7 +1,7 @@
-import type { PortStore, UnitPorts } from '@muster/core/routes';
+import type { AutoPortStore, AssignedPorts } from '@muster/core/routes';
 
 /** The ports of a fake systemd. An active unit listens on the port that it has. */
-export class FakePorts implements UnitPorts {
+export class FakePorts implements AssignedPorts {
   /** unit → its $PORT */
   readonly byUnit = new Map<string, number>();
   /** Ports on which processes of the host listen. */
@@ -27,7 +27,7 @@ export class FakePorts implements UnitPorts {
   }
 }
 
-export class MemoryPortStore implements PortStore {
+export class MemoryPortStore implements AutoPortStore {
   #ports: ReadonlyMap<string, number> = new Map();
 
   async load(): Promise<ReadonlyMap<string, number>> {

@@ -1,7 +1,7 @@
-import type { Timers } from '@muster/core';
+import type { SystemdTimers } from '@muster/core';
 
 /** These timers keep their stamps, and never trigger. */
-export function fakeTimers(): Timers {
+export function fakeTimers(): SystemdTimers {
   const stamps = new Map<string, number>();
   return {
     read: async (name) => ({ job: name.replace(/timer$/, 'service'), stamp: stamps.get(name) }),

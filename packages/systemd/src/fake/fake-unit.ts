@@ -1,4 +1,4 @@
-import type { JobEnd, ProcessExit, RunTimes, UnitRun } from '@muster/core';
+import type { JobEnd, ProcessExit, InvocationTimes, UnitInvocation } from '@muster/core';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 
 export interface FakeUnit {
@@ -24,8 +24,8 @@ export interface FakeUnit {
   /** The text with which the last run was started. */
   startedWith: string;
   /** The last run that has ended with an automatic restart. */
-  pastRun: UnitRun | null;
-  /** These three are as in `RunTimes`. */
+  pastRun: UnitInvocation | null;
+  /** These three are as in `InvocationTimes`. */
   mainStartedAt: number | null;
   activeAt: number | null;
   activeUntil: number | null;
@@ -70,7 +70,7 @@ export function newUnit(name: string, text: string, linked: LinkedUnits): FakeUn
 }
 
 /** Returns the run of the unit as systemd reports it. */
-export function runOf(unit: FakeUnit): UnitRun {
+export function runOf(unit: FakeUnit): UnitInvocation {
   return {
     result: busInterfaceWithResult(unit.name) === null ? null : unit.result,
     exit: unit.result === 'success' ? null : unit.exit,
@@ -78,6 +78,11 @@ export function runOf(unit: FakeUnit): UnitRun {
   };
 }
 
-export function timesOf({ restarts, mainStartedAt, activeAt, activeUntil }: FakeUnit): RunTimes {
+export function timesOf({
+  restarts,
+  mainStartedAt,
+  activeAt,
+  activeUntil,
+}: FakeUnit): InvocationTimes {
   return { restarts, mainStartedAt, activeAt, activeUntil };
 }

@@ -1,5 +1,18 @@
-import type { Clock, FileWrite, InstallLink, JobEnd, LeaseDeadlines, Revision } from '@muster/core';
-import type { LoadedUnit, RunMark, RunTimes, UnitDetails, UnitRun } from '@muster/core';
+import type {
+  Clock,
+  UnitFileWrite,
+  InstallLink,
+  JobEnd,
+  LeaseDeadlines,
+  Revision,
+} from '@muster/core';
+import type {
+  LoadedUnit,
+  JobRunMark,
+  InvocationTimes,
+  UnitDetails,
+  UnitInvocation,
+} from '@muster/core';
 import type { Systemd, Unsubscribe } from '@muster/core';
 import { SystemdUnavailableError } from '@muster/core';
 import { isLeaseBound } from '../files/lease-binding.ts';
@@ -170,7 +183,7 @@ export class FakeSystemd implements Systemd {
     return this.#units.list().filter(({ name }) => names.includes(name));
   }
 
-  async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
+  async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
     this.#answer();
     const names = units.map(({ name }) => name);
     return this.#pick(names, runOf);
@@ -181,12 +194,12 @@ export class FakeSystemd implements Systemd {
     return this.#pick(names, (unit) => unit.restarts);
   }
 
-  async runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+  async runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     this.#answer();
     return this.#pick(names, timesOf);
   }
 
-  async pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+  async pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
     const run = this.#units.get(name)?.pastRun ?? null;
     return invocationId === null || run?.invocationId === invocationId ? run : null;
   }
@@ -298,7 +311,7 @@ export class FakeSystemd implements Systemd {
   async writeFile(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<FileWrite> {
+  ): Promise<UnitFileWrite> {
     this.#answer();
     const links = this.#links.read(name, file.text);
     const reason = this.#hostUnits.reason(name) ?? this.#links.aliasReason(name);
@@ -321,11 +334,11 @@ export class FakeSystemd implements Systemd {
     this.#units.marks.set(name, null);
   }
 
-  async runMark(name: string): Promise<RunMark | null> {
+  async runMark(name: string): Promise<JobRunMark | null> {
     return this.#units.marks.get(name);
   }
 
-  async setRunMark(name: string, mark: RunMark | null): Promise<void> {
+  async setRunMark(name: string, mark: JobRunMark | null): Promise<void> {
     this.#units.marks.set(name, mark);
   }
 

@@ -20,7 +20,7 @@ export function markAdapted(service: string, sourceHash: string): string {
 }
 
 /** Returns whether the text has this hash, or was generated or adapted from a text that has it. */
-export function matchesHash(text: string, hash: string): boolean {
+export function matchesUnitFileHash(text: string, hash: string): boolean {
   if (digest('sha1', text) === hash) return true;
   const service = text.slice(text.indexOf('\n') + 1);
   return markGenerated(service, hash) === text || markAdapted(service, hash) === text;

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { directoryClash, unitClash } from './host-clashes.ts';
+import { findHostDirectoryConflict, findUnitWithProjectPrefix } from './host-clashes.ts';
 
 let root: string;
 beforeEach(() => {
@@ -14,7 +14,7 @@ function put(path: string, text = ''): void {
   writeFileSync(join(root, path), text);
 }
 
-const clash = () => directoryClash('shop', ['/var/lib/shop-db', '/run/shop-db'], root);
+const clash = () => findHostDirectoryConflict('shop', ['/var/lib/shop-db', '/run/shop-db'], root);
 
 test('the files and directories of the project itself are no clash', () => {
   const head = `# Written by muster, do not edit: it will be overwritten. sha1=${'0'.repeat(40)}`;
@@ -22,7 +22,7 @@ test('the files and directories of the project itself are no clash', () => {
   put('etc/systemd/system/shop.service', '[Service]\nStateDirectory=shop\n');
   put('var/lib/private/shop-db/data');
   symlinkSync('private/shop-db', join(root, 'var/lib/shop-db'));
-  expect([unitClash('shop', root), clash()]).toEqual([null, null]);
+  expect([findUnitWithProjectPrefix('shop', root), clash()]).toEqual([null, null]);
 });
 
 test.each([
@@ -32,7 +32,7 @@ test.each([
   'etc/systemd/system/shop-.service.d/user.conf',
 ])('%s is a unit of the host', (path) => {
   put(path);
-  expect(unitClash('shop', root)).toContain(path.replace('/user.conf', ''));
+  expect(findUnitWithProjectPrefix('shop', root)).toContain(path.replace('/user.conf', ''));
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { parseIfValid } from '@muster/core';
-import { hasPrefix, ownDirectories, prefixOf } from '@muster/core/confinement';
+import { tryParseUnitFile } from '@muster/core';
+import { hasProjectPrefix, unitOwnedDirectories, projectPrefix } from '@muster/core/confinement';
 import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
 import { readManagedUnitFile } from './unit-files.ts';
 
@@ -23,16 +23,16 @@ const dynamicUsers = { first: 61_184, last: 65_519 };
  * Returns an error message if the host has a unit with the project's prefix, which the project
  * could start or read. A drop-in counts too, because it could undo the sandbox.
  */
-export function unitClash(project: string, root = '/'): string | null {
+export function findUnitWithProjectPrefix(project: string, root = '/'): string | null {
   const found = unitPaths(root).find(
-    (path) => hasPrefix(project, basename(path)) && readManagedUnitFile(path) === null,
+    (path) => hasProjectPrefix(project, basename(path)) && readManagedUnitFile(path) === null,
   );
   if (found === undefined) return null;
-  return `this machine has ${found} of its own, but names with ${prefixOf(project)} belong to a confined project: rename or remove it`;
+  return `this machine has ${found} of its own, but names with ${projectPrefix(project)} belong to a confined project: rename or remove it`;
 }
 
 /** Returns an error message if systemd would hand a directory of the host to the project. */
-export function directoryClash(
+export function findHostDirectoryConflict(
   project: string,
   directories: readonly string[],
   root = '/',
@@ -45,7 +45,7 @@ export function directoryClash(
   // in /run may not exist yet.
   for (const path of unitPaths(root)) {
     const unit = basename(path, '.d');
-    const isOwn = [prefixOf(project), runUnitPrefix, checkUnitPrefix].some((own) =>
+    const isOwn = [projectPrefix(project), runUnitPrefix, checkUnitPrefix].some((own) =>
       unit.startsWith(own),
     );
     if (isOwn || !unit.endsWith('.service')) continue;
@@ -71,8 +71,8 @@ function isFreeOrDynamic(path: string): boolean {
 function directoriesIn(path: string, unit: string, project: string): string[] {
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const text = isFile ? readFileSync(path, 'utf8') : '';
-  const file = text.includes(project) || unit.includes(project) ? parseIfValid(text) : null;
-  return (file === null ? [] : ownDirectories(unit, file)).flatMap(
+  const file = text.includes(project) || unit.includes(project) ? tryParseUnitFile(text) : null;
+  return (file === null ? [] : unitOwnedDirectories(unit, file)).flatMap(
     (each) => /^\/(?:run|var\/\w+)\/[^/:]+/.exec(each.replace(/["']/g, ''))?.[0] ?? [],
   );
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { InvalidInputError } from '@muster/core';
-import type { MachineNames } from '@muster/core';
+import type { MachineSpecifiers } from '@muster/core';
 
 /** The system manager of the machine, or the user manager of a session. */
 export type ManagerKind = 'system' | 'user';
@@ -37,7 +37,7 @@ export function timerStampDirectory(manager: ManagerKind, env: Environment): str
 }
 
 /** Returns the hostname and the machine-id. The machine-id is '' if the machine has none. */
-export function namesOfThisMachine(): MachineNames {
+export function namesOfThisMachine(): MachineSpecifiers {
   let machineId = '';
   try {
     machineId = readFileSync('/etc/machine-id', 'utf8').trim();

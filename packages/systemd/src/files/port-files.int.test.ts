@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { CheckCommands } from '../commands/check-commands.ts';
+import { CheckCommandRunner } from '../commands/check-commands.ts';
 import { observe } from '../contract/observe.ts';
 import { openSystemd } from '../manager/manager.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
@@ -30,7 +30,7 @@ function suite(): void {
       unitDirectory,
       guardDirectory: directory,
     });
-    const commands = new CheckCommands({ ...common, directory });
+    const commands = new CheckCommandRunner({ ...common, directory });
     const [unit, own] = ['web@a\\x2db.service', join(directory, 'own.env')];
     const text = `[Service]\nType=exec\nEnvironmentFile=${own}\nExecStart=/bin/sleep \${PORT}\n\n[X-Fleet]\nPorts=auto\n`;
     const runsWith = async (port: number): Promise<true | null> => {

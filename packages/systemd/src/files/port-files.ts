@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { hash as digest } from 'node:crypto';
 import { dirname } from 'node:path';
 import { factsOf } from '@muster/core';
-import type { UnitPorts } from '@muster/core/routes';
+import type { AssignedPorts } from '@muster/core/routes';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
@@ -47,7 +47,7 @@ function portPath(directory: string, name: string): string {
 }
 
 /** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
-export function openUnitPorts(directory: string): UnitPorts {
+export function openUnitPorts(directory: string): AssignedPorts {
   return {
     given: async () => readPorts(directory),
     set: async (name, port) => writePort(directory, name, port),

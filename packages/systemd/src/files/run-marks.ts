@@ -1,9 +1,9 @@
 import { hash as digest } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { factsOf, optionValues, parseUnitFile, runStages } from '@muster/core';
-import type { RunMark, RunStage } from '@muster/core';
-import { readMark } from '@muster/core/confinement';
+import { factsOf, optionValues, parseUnitFile, jobRunStages } from '@muster/core';
+import type { JobRunMark, JobRunStage } from '@muster/core';
+import { readConfinedMark } from '@muster/core/confinement';
 import { unlessMissing } from '../programs/system-errors.ts';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
@@ -28,7 +28,7 @@ export const onceGuardHeader = '\n# Added by muster: it runs only once, whoever 
 export function addOnceGuardLines(name: string, text: string, directory: string): string {
   if (!factsOf(name, text).isOnce) return text;
   const path = escapeSpecifiers(markPath(directory, name));
-  const gate = readMark(text) === null ? renamingGate(path) : sandboxedOnceGuard(path);
+  const gate = readConfinedMark(text) === null ? renamingGate(path) : sandboxedOnceGuard(path);
   const ownCommands = optionValues(parseUnitFile(text), 'Service', 'ExecStartPre');
   const lines = [
     '[Unit]',
@@ -51,7 +51,8 @@ export function addOnceGuardLines(name: string, text: string, directory: string)
 function renamingGate(path: string): OnceGuardLines {
   // `+` bypasses `User=` and the sandbox, and `command -p` ignores the unit's PATH.
   const shell = (script: string): string => `+/bin/sh -c '${script}' muster-once "${path}"`;
-  const move = (from: RunStage, to: RunStage): string => `command -p mv "$$1.${from}" "$$1.${to}"`;
+  const move = (from: JobRunStage, to: JobRunStage): string =>
+    `command -p mv "$$1.${from}" "$$1.${to}"`;
   return {
     unit: [],
     service: [],
@@ -62,16 +63,16 @@ function renamingGate(path: string): OnceGuardLines {
 }
 
 /** Returns the run id and stage of a `Once=yes` job, or null if it has no mark. */
-export function readRunMark(directory: string, name: string): RunMark | null {
+export function readRunMark(directory: string, name: string): JobRunMark | null {
   const path = markPath(directory, name);
   const mark = readMarkFile(path);
   if (mark?.stage !== 'permitted' && mark?.stage !== 'withdrawn') return mark;
   return { ...mark, stage: readSandboxedRunStage(path) ?? mark.stage };
 }
 
-function readMarkFile(path: string): RunMark | null {
+function readMarkFile(path: string): JobRunMark | null {
   // systemd renames the file only to later stages, so a search in their order cannot miss it.
-  for (const stage of runStages) {
+  for (const stage of jobRunStages) {
     const text = unlessMissing(() => readFileSync(`${path}.${stage}`, 'utf8'));
     if (text !== null) return { run: Number(text), stage };
   }
@@ -87,7 +88,7 @@ interface MarkPlaces {
 export function writeRunMark(
   directory: string,
   name: string,
-  mark: RunMark | null,
+  mark: JobRunMark | null,
   { unitDirectory, stateDirectory = directory }: MarkPlaces = {},
 ): void {
   const path = markPath(directory, name);
@@ -100,7 +101,7 @@ export function writeRunMark(
     // If systemd begins the run at this moment, only one of the two renames succeeds.
     return void unlessMissing(() => renameSync(`${path}.${from}`, `${path}.${mark.stage}`));
   }
-  for (const stage of runStages) rmSync(`${path}.${stage}`, { force: true });
+  for (const stage of jobRunStages) rmSync(`${path}.${stage}`, { force: true });
   removeSandboxStages(path, stateDirectory);
   if (mark === null) return;
   withWriteErrorPath(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
@@ -113,7 +114,7 @@ export function writeRunMark(
 function mayBeConfined(name: string, unitDirectory: string | undefined): boolean {
   if (unitDirectory === undefined) return true;
   const text = unlessMissing(() => readFileSync(`${unitDirectory}/${name}`, 'utf8'));
-  return text === null || readMark(text) !== null;
+  return text === null || readConfinedMark(text) !== null;
 }
 
 /** Returns a mark's path. The name is hashed, since it may be too long or have a backslash. */

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import type { RunStage } from '@muster/core';
+import type { JobRunStage } from '@muster/core';
 
 /*
  * A confined job with `Once=yes` cannot rename its mark, because a command with `+` would run as
@@ -74,7 +74,7 @@ export function withdrawSandboxedRun(mark: string): void {
 }
 
 /** Returns the latest stage that a confined job has recorded, or undefined if it has not begun. */
-export function readSandboxedRunStage(mark: string): RunStage | undefined {
+export function readSandboxedRunStage(mark: string): JobRunStage | undefined {
   return latestFirst.find(
     (stage) => (statSync(`${folder(mark)}/${stage}`, { throwIfNoEntry: false })?.size ?? 0) > 0,
   );

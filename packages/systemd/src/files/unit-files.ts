@@ -12,9 +12,9 @@ import {
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
 import { UnitFileSyntaxError, parseUnitFile, readInstallSection } from '@muster/core';
-import type { FileWrite, InstallLink, MachineNames } from '@muster/core';
+import type { UnitFileWrite, InstallLink, MachineSpecifiers } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
-import { matchesHash } from './generated-text.ts';
+import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
 import { hasLeaseBinding, leaseGuardUnitName } from './lease-binding.ts';
@@ -49,7 +49,7 @@ export class UnitFiles {
   /** muster's units whose files bind them to the lease. */
   #bound = new Set<string>();
   readonly #links: InstallLinks;
-  readonly #machine: MachineNames;
+  readonly #machine: MachineSpecifiers;
   readonly #guardDirectory: string;
   #lastStampMs = 0;
   #temporaries = 0;
@@ -61,7 +61,7 @@ export class UnitFiles {
   constructor(
     directory: string,
     guardDirectory: string,
-    machine: MachineNames = namesOfThisMachine(),
+    machine: MachineSpecifiers = namesOfThisMachine(),
   ) {
     this.directory = directory;
     this.#guardDirectory = guardDirectory;
@@ -100,7 +100,7 @@ export class UnitFiles {
     const composed = addMusterLines(name, text, this.#guardDirectory);
     // Skip a file that would become lease-bound, because that needs the guard to run first.
     const isSameOtherwise = hasLeaseBinding(composed) === hasLeaseBinding(written);
-    if (!matchesHash(text, hash) || composed === written || !isSameOtherwise) return;
+    if (!matchesUnitFileHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
       this.#replace(path, markerLine(hash) + composed);
       this.#links.requireReload();
@@ -129,8 +129,8 @@ export class UnitFiles {
     name: string,
     file: { readonly hash: string; readonly text: string },
     hostDirectories: readonly string[],
-  ): FileWrite {
-    if (!matchesHash(file.text, file.hash)) {
+  ): UnitFileWrite {
+    if (!matchesUnitFileHash(file.text, file.hash)) {
       return {
         type: 'refused',
         reason: `the text of ${name} does not match its hash ${file.hash}`,
@@ -285,7 +285,8 @@ export class UnitFiles {
     const text = stripMusterLines(composed);
     // An older musterd may have written the file without all lines that are added today.
     const isIntact =
-      matchesHash(text, hash) && addMusterLines(name, text, this.#guardDirectory) === composed;
+      matchesUnitFileHash(text, hash) &&
+      addMusterLines(name, text, this.#guardDirectory) === composed;
     return { hash: isIntact ? hash : '', isBound: hasLeaseBinding(composed) };
   }
 

@@ -1,4 +1,4 @@
-import { parseIfValid, refusedManualJobs } from '@muster/core';
+import { tryParseUnitFile, refuseManualOptions } from '@muster/core';
 import { addLeaseBinding, leaseBindingHeader } from './lease-binding.ts';
 import { addPortFile, portFileHeader } from './port-files.ts';
 import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
@@ -27,7 +27,7 @@ export function stripMusterLines(composed: string): string {
 function allowManualJobs(text: string): string {
   // Most units do not have these options and need not be parsed.
   if (!text.includes('RefuseManual')) return text;
-  const lines = refusedManualJobs(parseIfValid(text) ?? { options: [] }).map(
+  const lines = refuseManualOptions(tryParseUnitFile(text) ?? { options: [] }).map(
     (option) => `${option}=no\n`,
   );
   return lines.length === 0 ? text : `${text}${manualJobsHeader}[Unit]\n${lines.join('')}`;

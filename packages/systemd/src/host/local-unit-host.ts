@@ -2,7 +2,7 @@ import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pathBelow } from '@muster/core/files';
-import type { UnitHost } from '@muster/core/files';
+import type { TreeMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
@@ -21,8 +21,8 @@ interface UnitHostOptions {
   readonly namesFile: () => string | null;
 }
 
-/** Creates the `UnitHost` through which units with `Files=` inspect this machine. It is lazy. */
-export function localUnitHost(options: UnitHostOptions): UnitHost {
+/** Creates the `TreeMountHost` through which units with `Files=` inspect this machine. It is lazy. */
+export function localUnitHost(options: UnitHostOptions): TreeMountHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {
     isUserManager: manager === 'user',
@@ -61,7 +61,7 @@ const obstacles: Readonly<Record<string, string>> = {
   EPERM: 'cannot be changed',
 };
 
-async function look(root: string, path: string): ReturnType<UnitHost['look']> {
+async function look(root: string, path: string): ReturnType<TreeMountHost['look']> {
   for (let at = path; ; at = dirname(at)) {
     try {
       const isFolder = (await stat(root + at)).isDirectory();

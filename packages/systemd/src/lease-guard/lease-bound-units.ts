@@ -1,4 +1,4 @@
-import type { FileWrite, LoadedUnit, Revision } from '@muster/core';
+import type { UnitFileWrite, LoadedUnit, Revision } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
@@ -42,7 +42,7 @@ export class LeaseBoundUnits {
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
     { hostDirectories, startGuard }: WriteContext,
-  ): Promise<FileWrite> {
+  ): Promise<UnitFileWrite> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
       this.guard.install();

@@ -8,7 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { earlier } from '@muster/core';
+import { earlierDeadlines } from '@muster/core';
 import type { LeaseDeadlines, Revision } from '@muster/core';
 import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
@@ -47,7 +47,7 @@ export class LeaseGuard {
   /** Like `setDeadlines`, but never moves a deadline to a later time. */
   limitDeadlines(deadlines: LeaseDeadlines): void {
     const current = this.#deadlines ?? this.#readDeadlines();
-    if (current !== null) this.setDeadlines(earlier(current, deadlines));
+    if (current !== null) this.setDeadlines(earlierDeadlines(current, deadlines));
   }
 
   /** Installs the guard and the directories that lease-bound units need. */

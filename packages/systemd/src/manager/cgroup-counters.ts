@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { UnitCounters } from '@muster/core';
+import type { CgroupCounters } from '@muster/core';
 import type { ManagerKind } from '../files/locations.ts';
 import { unlessMissing } from '../programs/system-errors.ts';
 
@@ -33,7 +33,7 @@ export function* unitCgroups(parent: string): Generator<[string, string]> {
 /** Reads a cgroup's CPU, memory, task and I/O counters. All are null without a cgroup. */
 export function readCgroupCounters(
   cgroup: string | undefined,
-): Omit<UnitCounters, 'unit' | 'oomKills'> {
+): Omit<CgroupCounters, 'unit' | 'oomKills'> {
   const read = (file: string): string | null =>
     cgroup === undefined ? null : readIn(cgroup, file);
   const numberIn = (file: string, pattern = /^(\d+)$/m): number | null => {

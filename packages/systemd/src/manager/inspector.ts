@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Inspector, UnitUse } from '@muster/core';
+import type { UnitInspector, UnitUsage } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
-import { unitClash } from '../files/host-clashes.ts';
+import { findUnitWithProjectPrefix } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
@@ -20,7 +20,7 @@ export interface InspectorOptions {
 const timeoutMs = 20_000;
 
 /** Opens an inspector that runs systemctl and journalctl on this machine. */
-export function openInspector(options: InspectorOptions): Inspector {
+export function openInspector(options: InspectorOptions): UnitInspector {
   return {
     status: async (unit, project) => {
       refuseClash(project);
@@ -48,7 +48,7 @@ function refusePatterns(unit: string): void {
 }
 
 function refuseClash(project: string | undefined): void {
-  const clash = project === undefined ? null : unitClash(project);
+  const clash = project === undefined ? null : findUnitWithProjectPrefix(project);
   if (clash !== null) throw new InvalidInputError(clash);
 }
 
@@ -90,7 +90,7 @@ function parseCounter(text: string): number | null {
 }
 
 /** Parses the output of `systemctl show`: one block for each unit, separated by blank lines. */
-function parseUse(text: string): UnitUse[] {
+function parseUse(text: string): UnitUsage[] {
   return text.split('\n\n').flatMap((block) => {
     const values = new Map(
       block.split('\n').map((line) => {

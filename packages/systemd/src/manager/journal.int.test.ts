@@ -1,4 +1,4 @@
-import type { Inspector, JournalQuery } from '@muster/core';
+import type { UnitInspector, JournalQuery } from '@muster/core';
 import { openInspector } from './inspector.ts';
 import { noJournalReason, startJournal } from '../testing/journal.ts';
 import type { TestJournal } from '../testing/journal.ts';
@@ -7,7 +7,7 @@ const reason = noJournalReason();
 const unit = 'a.service';
 
 let journal: TestJournal;
-let inspector: Inspector;
+let inspector: UnitInspector;
 
 function ask(query: Partial<JournalQuery>, signal = new AbortController().signal) {
   const whole = { lines: null, follow: false, since: null, output: 'cat', ...query };

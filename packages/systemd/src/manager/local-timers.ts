@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { conditionNotMet, isDown, SystemdRefusedError } from '@muster/core';
-import type { TimerReading, TimerRun, Timers } from '@muster/core';
+import type { TimerReading, TimerRun, SystemdTimers } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { readUnitRun, unitInterface } from '../dbus/unit-run.ts';
@@ -11,7 +11,7 @@ import type { SystemdOptions } from './systemd-options.ts';
 
 const timerInterface = 'org.freedesktop.systemd1.Timer';
 
-export class LocalTimers implements Timers {
+export class LocalTimers implements SystemdTimers {
   readonly #calls: ManagerCalls;
   readonly #options: SystemdOptions;
   readonly #directory: string;

@@ -1,17 +1,17 @@
 import { join } from 'node:path';
 import type {
   Clock,
-  FileWrite,
+  UnitFileWrite,
   JobEnd,
   LeaseDeadlines,
   LoadedUnit,
   Log,
   Revision,
-  RunMark,
-  RunTimes,
+  JobRunMark,
+  InvocationTimes,
   Systemd,
   UnitDetails,
-  UnitRun,
+  UnitInvocation,
   Unsubscribe,
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
@@ -160,7 +160,7 @@ class LocalSystemd implements Systemd {
     return units;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
     return this.#reader.runs(units);
   }
 
@@ -168,11 +168,11 @@ class LocalSystemd implements Systemd {
     return this.#reader.restarts(names);
   }
 
-  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     return this.#reader.runTimes(names);
   }
 
-  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
     return this.#reader.pastRun(name, invocationId);
   }
 
@@ -237,7 +237,7 @@ class LocalSystemd implements Systemd {
   async writeFile(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<FileWrite> {
+  ): Promise<UnitFileWrite> {
     this.#hostDirectories ??= this.#readHostDirectories();
     return this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,
@@ -251,11 +251,11 @@ class LocalSystemd implements Systemd {
     writeRunMark(this.#options.guardDirectory, name, null, this.#options);
   }
 
-  async runMark(name: string): Promise<RunMark | null> {
+  async runMark(name: string): Promise<JobRunMark | null> {
     return readRunMark(this.#options.guardDirectory, name);
   }
 
-  async setRunMark(name: string, mark: RunMark | null): Promise<void> {
+  async setRunMark(name: string, mark: JobRunMark | null): Promise<void> {
     writeRunMark(this.#options.guardDirectory, name, mark, this.#options);
   }
 

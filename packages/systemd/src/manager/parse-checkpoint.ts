@@ -1,5 +1,5 @@
 import { parseRecord, readCheckState, readCrash } from '@muster/core';
-import type { Fields, Parsed, RunNote, UnitCheckpoint } from '@muster/core';
+import type { JsonFields, Parsed, InvocationNote, UnitCheckpoint } from '@muster/core';
 
 export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
   return parseRecord(text, (f) => ({
@@ -26,7 +26,7 @@ export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
   }));
 }
 
-function readNote(f: Fields): RunNote {
+function readNote(f: JsonFields): InvocationNote {
   return {
     ...f.optionalPart('active', (active) => ({
       invocationId: active.text('invocationId'),

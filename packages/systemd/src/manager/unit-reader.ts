@@ -1,4 +1,4 @@
-import type { LoadedUnit, RunTimes, UnitDetails, UnitRun } from '@muster/core';
+import type { LoadedUnit, InvocationTimes, UnitDetails, UnitInvocation } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
@@ -26,7 +26,7 @@ export class UnitReader {
     this.#options = options;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
     const isActive = new Set(
       units.flatMap(({ name, activeState }) => (activeState === 'active' ? [name] : [])),
     );
@@ -49,7 +49,7 @@ export class UnitReader {
     });
   }
 
-  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     // systemd counts in µs of CLOCK_MONOTONIC, as `hrtime` does in ns.
     const offsetMs =
       this.#options.clock.monotonic() - Number(process.hrtime.bigint() / 1_000n) / 1_000;
@@ -68,7 +68,7 @@ export class UnitReader {
     });
   }
 
-  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
+  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
     return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
@@ -99,7 +99,7 @@ export class UnitReader {
     });
   }
 
-  #run(name: string): Promise<UnitRun> {
+  #run(name: string): Promise<UnitInvocation> {
     return readUnitRun(name, (from, property) => this.#calls.property(name, from, property));
   }
 

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { UseMeter } from './use-meter.ts';
+import { UsageMeter } from './use-meter.ts';
 
 jest.setTimeout(30_000);
 
@@ -10,7 +10,7 @@ let root: string;
 let now: number;
 let isPatient: boolean;
 let stop: AbortController;
-let meter: UseMeter;
+let meter: UsageMeter;
 
 function put(path: string, text: string): void {
   mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -42,7 +42,7 @@ beforeEach(() => {
   const sleep = () => new Promise<void>((resolve) => void (isPatient || resolve()));
   const clock = { now: () => now, monotonic: () => now, sleep };
   stop = new AbortController();
-  meter = new UseMeter({
+  meter = new UsageMeter({
     manager: 'system',
     env: { PATH: root },
     clock,

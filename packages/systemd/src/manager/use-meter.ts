@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { messageOf, sampleKeptMs, SystemdUnavailableError } from '@muster/core';
-import type { UnitCounters, UseSample } from '@muster/core';
+import { messageOf, usageSampleCacheMs, SystemdUnavailableError } from '@muster/core';
+import type { CgroupCounters, UsageSample } from '@muster/core';
 import {
   hasMemoryController,
   managerCgroup,
@@ -13,12 +13,12 @@ import type { OomKillOptions } from './oom-kills.ts';
 const unitsInOneTurn = 50;
 
 /** Measures the resource usage of units on demand, from their cgroups. It never calls systemd. */
-export class UseMeter {
+export class UsageMeter {
   /** Returns the names of the units to measure. */
   units: () => readonly string[] = () => [];
   readonly #options: OomKillOptions;
   readonly #oomKills: OomKillCounter;
-  #sample: Promise<UseSample> | null = null;
+  #sample: Promise<UsageSample> | null = null;
   #keptUntil = 0;
 
   constructor(options: OomKillOptions) {
@@ -27,7 +27,7 @@ export class UseMeter {
   }
 
   /** Samples all services, and other units that have a cgroup. @throws {SystemdUnavailableError} */
-  sample(): Promise<UseSample> {
+  sample(): Promise<UsageSample> {
     const { clock } = this.#options;
     if (this.#sample !== null && clock.monotonic() < this.#keptUntil) return this.#sample;
     this.#keptUntil = Infinity;
@@ -35,11 +35,11 @@ export class UseMeter {
       .catch((cause: unknown) => {
         throw new SystemdUnavailableError(`cannot measure units: ${messageOf(cause)}`, { cause });
       })
-      .finally(() => (this.#keptUntil = clock.monotonic() + sampleKeptMs));
+      .finally(() => (this.#keptUntil = clock.monotonic() + usageSampleCacheMs));
     return this.#sample;
   }
 
-  async #measure(): Promise<UseSample> {
+  async #measure(): Promise<UsageSample> {
     const { manager, clock, root = '' } = this.#options;
     const names = this.units();
     if (names.length === 0) return { at: clock.monotonic(), units: [] };
@@ -48,7 +48,7 @@ export class UseMeter {
     const kills = hasMemoryController(top) ? await this.#oomKills.read() : null;
     const cgroups = new Map(unitCgroups(top));
     const at = clock.monotonic();
-    const units: UnitCounters[] = [];
+    const units: CgroupCounters[] = [];
     for (const unit of names.filter((name) => cgroups.has(name) || name.endsWith('.service'))) {
       const oomKills = kills === null ? null : (kills.get(unit) ?? 0);
       units.push({ unit, ...readCgroupCounters(cgroups.get(unit)), oomKills });

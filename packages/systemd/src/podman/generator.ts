@@ -8,7 +8,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { generatorInput, generatorRefusal, noQuadlet, parseUnitFile } from '@muster/core';
+import {
+  quadletGeneratorInput,
+  quadletGeneratorError,
+  noQuadletReason,
+  parseUnitFile,
+} from '@muster/core';
 import type { QuadletSource } from '@muster/core';
 import { markGenerated } from '../files/generated-text.ts';
 import { withWriteErrorPath } from '../files/replace-file.ts';
@@ -55,9 +60,9 @@ export async function generateService(
   }: ProgramOptions & { readonly paths: readonly string[]; readonly directory: string },
 ): Promise<string> {
   const generator = findGenerator(paths);
-  if (generator === null) throw new PodmanError(`this machine ${noQuadlet}`);
+  if (generator === null) throw new PodmanError(`this machine ${noQuadletReason}`);
   const [input, output] = [join(directory, 'in'), join(directory, 'out')];
-  const files = generatorInput(parseUnitFile(text), unit);
+  const files = quadletGeneratorInput(parseUnitFile(text), unit);
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   try {
     withWriteErrorPath(directory, () => {
@@ -71,7 +76,7 @@ export async function generateService(
     // The generator has refused any file for which it made no service, whatever its exit status.
     if (ran.status !== 0 || !services.has(unit) || services.size < files.size) {
       throw new PodmanError(
-        generatorRefusal(ran.errorText, input) ??
+        quadletGeneratorError(ran.errorText, input) ??
           `podman made no service of one of ${[...files.keys()].join(', ')}: it may be too old`,
       );
     }

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { generatorPaths, Mutex, neededImages, parseUnitFile } from '@muster/core';
-import type { Containers, NeededImage, QuadletSource } from '@muster/core';
+import { quadletGeneratorPaths, Mutex, neededImages, parseUnitFile } from '@muster/core';
+import type { ContainerRuntime, NeededImage, QuadletSource } from '@muster/core';
 import { machineSpecifiers } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -20,7 +20,7 @@ interface PodmanOptions {
 }
 
 /** The podman of this machine. It need not be installed. */
-export class Podman implements Containers {
+export class Podman implements ContainerRuntime {
   readonly #options: PodmanOptions;
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
@@ -44,7 +44,7 @@ export class Podman implements Containers {
   }
 
   generate(source: QuadletSource): Promise<string> {
-    const { manager, env, generatorPaths: paths = generatorPaths(manager) } = this.#options;
+    const { manager, env, generatorPaths: paths = quadletGeneratorPaths(manager) } = this.#options;
     const directory = join(this.#options.directory, 'quadlet');
     const { signal } = this.#closed;
     const options = { paths, directory, env, signal, timeoutMs: commandTimeoutMs };

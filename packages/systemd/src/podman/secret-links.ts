@@ -9,7 +9,7 @@ import { PodmanError } from './podman-error.ts';
  *
  * The names and the directory become part of a shell command, and must need no quoting.
  */
-export class SecretLinks {
+export class PodmanSecretLinks {
   readonly #directory: string;
   readonly #env: Environment;
 

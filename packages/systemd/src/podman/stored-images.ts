@@ -1,6 +1,6 @@
 import { Mutex } from '@muster/core';
 import type { QuadletSource } from '@muster/core';
-import { storedImageRepository } from '@muster/core/files';
+import { treeImageRepository } from '@muster/core/files';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
 import { pullFailureReason } from './image-pulls.ts';
@@ -41,7 +41,7 @@ export class BundledImageLoader {
 
 /** Returns the digest of the tree that an image came from, by its tag or by its source path. */
 function treeOf(name: string): string | undefined {
-  const tagged = new RegExp(`^${storedImageRepository}:([0-9a-f]{64})`);
+  const tagged = new RegExp(`^${treeImageRepository}:([0-9a-f]{64})`);
   return (tagged.exec(name) ??
     /^localhost\/.*files\/trees\/([0-9a-f]{64})\/tree\b/.exec(name))?.[1];
 }

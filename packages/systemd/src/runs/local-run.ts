@@ -1,5 +1,5 @@
-import { backoffMs, messageOf, RunRefusedError, SystemdRefusedError } from '@muster/core';
-import type { RunHandle, RunRequest, RunResult } from '@muster/core';
+import { backoffMs, messageOf, ExecRefusedError, SystemdRefusedError } from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { followRunJournal } from './run-journal.ts';
 import { saveRunState } from './run-notes.ts';
@@ -18,7 +18,7 @@ import type { Terminal } from './run-terminal.ts';
 import type { RunDependencies } from './run-units.ts';
 
 interface Start {
-  readonly request: RunRequest;
+  readonly request: ExecRequest;
   readonly services: RunServices | undefined;
 }
 
@@ -33,7 +33,7 @@ export class LocalRun {
   /** Resolves when systemd has been asked to start the service, or when it never will be. */
   readonly begun: Promise<void>;
   /** Resolves when the run has ended and been cleaned up, or when musterd shuts down. */
-  readonly result: Promise<RunResult>;
+  readonly result: Promise<ExecResult>;
   readonly #parts: RunDependencies;
   readonly #directory: string;
   #note: SavedRunState;
@@ -76,10 +76,10 @@ export class LocalRun {
   }
 
   /** Returns a client's handle. Only the run's creator (`isFirst`) gets its streams. */
-  attach(isFirst: boolean): RunHandle {
+  attach(isFirst: boolean): ExecHandle {
     const { service: unit, kind, stopped, result } = this.#note;
     if (!isFirst && kind === 'attached' && (stopped ?? result) === undefined)
-      throw new RunRefusedError('attached', `${unit} runs already, and has another client`);
+      throw new ExecRefusedError('attached', `${unit} runs already, and has another client`);
     const streams = isFirst ? this.#streams : undefined;
     const gone = new AbortController();
     const since = isFirst ? this.#since : this.#parts.clock.now();
@@ -129,7 +129,7 @@ export class LocalRun {
     this.#since = Number(await units.ofUnit(service, 'InactiveExitTimestamp')) / 1000 - 100;
   }
 
-  async #prepareCopy(request: RunRequest, { copy, prepare, remove }: RunServices): Promise<void> {
+  async #prepareCopy(request: ExecRequest, { copy, prepare, remove }: RunServices): Promise<void> {
     const { units } = this.#parts;
     const { service } = this.#note;
     units.write(service, withRunSupervision(copy, request, await this.#openStreams(request)));
@@ -145,7 +145,7 @@ export class LocalRun {
     await this.#hold();
   }
 
-  async #openStreams({ nohup, terminal }: RunRequest): Promise<readonly string[]> {
+  async #openStreams({ nohup, terminal }: ExecRequest): Promise<readonly string[]> {
     if (nohup === true) return toJournal;
     this.#streams = new RunStreams(() => this.wake());
     if (terminal === undefined) {
@@ -160,7 +160,7 @@ export class LocalRun {
     return this.#terminal.lines;
   }
 
-  async #follow(): Promise<RunResult> {
+  async #follow(): Promise<ExecResult> {
     const { units, clock, log } = this.#parts;
     let failures = 0;
     while (this.#note.clearedAt === undefined && !units.closed.aborted) {
@@ -206,7 +206,7 @@ export class LocalRun {
     this.#isStopSent = true;
   }
 
-  async #readResult(isDown: boolean): Promise<RunResult> {
+  async #readResult(isDown: boolean): Promise<ExecResult> {
     const { units } = this.#parts;
     const { service, kind, invocation } = this.#note;
     const loaded = await units.end(service);

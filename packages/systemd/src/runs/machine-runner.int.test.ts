@@ -2,7 +2,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import type { RunHandle, RunRequest, RunResult } from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
 import { UnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -31,7 +31,7 @@ function openRunner(): MachineRunner {
     clock: { ...uptimeClock, monotonic: () => uptimeClock.monotonic() + laterMs },
     log: memoryLog(),
     containers: new Podman(options),
-    confinedProblem: async () => null,
+    checkConfinedUnit: async () => null,
     quadletText: () => Promise.reject(new Error('no unit is a container')),
     whileStopping: () => undefined,
   });
@@ -44,14 +44,14 @@ function load(unit: string, ...lines: string[]): void {
   files.write(unit, { hash: hash('sha1', text), text }, []);
 }
 
-function request(words: string[], more: Partial<RunRequest> = {}): RunRequest {
+function request(words: string[], more: Partial<ExecRequest> = {}): ExecRequest {
   const id = randomBytes(8).toString('hex');
   return { id, bootId: 'boot', unit: 'web@1.service', work: { type: 'command', words }, ...more };
 }
 
 async function finish(
-  run: RunHandle,
-): Promise<{ stdout: string; stderr: string; result: RunResult }> {
+  run: ExecHandle,
+): Promise<{ stdout: string; stderr: string; result: ExecResult }> {
   const texts = { stdout: '', stderr: '' };
   for await (const { stream, data } of run.output)
     texts[stream] += Buffer.from(data).toString('latin1');
@@ -60,10 +60,10 @@ async function finish(
   return { ...texts, result };
 }
 
-const script = (text: string, more?: Partial<RunRequest>): RunRequest =>
+const script = (text: string, more?: Partial<ExecRequest>): ExecRequest =>
   request(['sh', '-c', text], more);
-const job = (unit: string): RunRequest => request([], { unit, work: { type: 'job' } });
-const exited = (status: number): RunResult => ({
+const job = (unit: string): ExecRequest => request([], { unit, work: { type: 'job' } });
+const exited = (status: number): ExecResult => ({
   type: 'exited',
   exit: { code: 'exited', status },
 });
@@ -79,7 +79,7 @@ type Step = 'hold' | 'start' | 'stop' | 'remove' | 'release';
 
 // oxlint-disable jest/no-restricted-jest-methods -- The real steps run, and the spies only halt them.
 /** The runner does nothing more after this step, and loses its connections, as if it were killed. */
-async function dieAfter(step: Step, first: RunRequest): Promise<void> {
+async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
   const listen = jest.spyOn(RunStreams.prototype, 'listen');
   const units = await new Promise<RunUnitManager>((resolve, reject) => {
     const spy = jest.spyOn(RunUnitManager.prototype, step);

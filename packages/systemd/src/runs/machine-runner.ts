@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Listeners, messageOf, Mutex, RunRefusedError } from '@muster/core';
-import type { RunHandle, Runner, RunRequest, Unsubscribe } from '@muster/core';
+import { Listeners, messageOf, Mutex, ExecRefusedError } from '@muster/core';
+import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { Inhibitor } from '../host/host-system.ts';
@@ -26,7 +26,7 @@ const maxRunsOfProject = 2;
 const resultKeptMs = 10 * 60_000;
 
 /** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
-export class MachineRunner implements Runner {
+export class MachineRunner implements ExecRunner {
   readonly #parts: RunPlanDependencies & RunnerOptions;
   readonly #directory: string;
   readonly #runs = new Map<string, LocalRun>();
@@ -54,17 +54,17 @@ export class MachineRunner implements Runner {
     }
   }
 
-  async open(request: RunRequest): Promise<RunHandle> {
+  async open(request: ExecRequest): Promise<ExecHandle> {
     const problem = validateRunRequest(request);
-    if (problem !== null) throw new RunRefusedError('invalid-run', problem);
+    if (problem !== null) throw new ExecRefusedError('invalid-run', problem);
     if (request.bootId !== this.#parts.bootId)
-      throw new RunRefusedError('other-boot', 'the machine has rebooted since the request');
+      throw new ExecRefusedError('other-boot', 'the machine has rebooted since the request');
     const { run, isFirst } = await this.#admissions.run(async () => {
       const known = this.#runs.get(request.id);
       return { run: known ?? (await this.#admit(request)), isFirst: known === undefined };
     });
     if (run.note.unit !== request.unit)
-      throw new RunRefusedError('invalid-run', `the id belongs to a run of ${run.note.unit}`);
+      throw new ExecRefusedError('invalid-run', `the id belongs to a run of ${run.note.unit}`);
     await run.begun;
     return run.attach(isFirst);
   }
@@ -124,14 +124,14 @@ export class MachineRunner implements Runner {
     }
   }
 
-  async #admit(request: RunRequest): Promise<LocalRun> {
+  async #admit(request: ExecRequest): Promise<LocalRun> {
     const { id, timeoutMs } = request;
     const directory = join(this.#directory, id);
     if (request.attachOnly === true || existsSync(directory))
-      throw new RunRefusedError('unknown-run', `the machine has no result of the run ${id}`);
+      throw new ExecRefusedError('unknown-run', `the machine has no result of the run ${id}`);
     if (this.#going().length >= maxRuns) {
       const remedy = 'wait, or end some with musterctl run --stop UNIT';
-      throw new RunRefusedError('too-many-runs', `the machine has ${maxRuns} runs: ${remedy}`);
+      throw new ExecRefusedError('too-many-runs', `the machine has ${maxRuns} runs: ${remedy}`);
     }
     const short = id.slice(0, 8);
     const isTaken = [...this.#runs.keys()].some((other) => other.startsWith(short));
@@ -139,7 +139,7 @@ export class MachineRunner implements Runner {
       const plan = await planRun(this.#parts, request, isTaken ? `${id}-2` : short);
       this.#assertRoomFor(plan.note);
       if (this.#ending !== undefined || this.#goesDown())
-        throw new RunRefusedError('going-down', 'the machine or its musterd goes down: try later');
+        throw new ExecRefusedError('going-down', 'the machine or its musterd goes down: try later');
       const now = this.#parts.clock.monotonic();
       const limit = timeoutMs === undefined ? {} : { deadline: Math.ceil(now + timeoutMs) };
       const note = { ...plan.note, ...limit };
@@ -149,9 +149,9 @@ export class MachineRunner implements Runner {
       void this.#keep(id, run);
       return run;
     } catch (error) {
-      if (error instanceof RunRefusedError) throw error;
+      if (error instanceof ExecRefusedError) throw error;
       this.#forget(id);
-      throw new RunRefusedError('cannot-start', `cannot run ${request.unit}: ${messageOf(error)}`);
+      throw new ExecRefusedError('cannot-start', `cannot run ${request.unit}: ${messageOf(error)}`);
     }
   }
 
@@ -159,7 +159,7 @@ export class MachineRunner implements Runner {
   #assertRoomFor({ project }: SavedRunState): void {
     const runs = this.#going().filter(({ note }) => note.project === project);
     if (project === undefined || runs.length < maxRunsOfProject) return;
-    throw new RunRefusedError(
+    throw new ExecRefusedError(
       'too-many-runs',
       `${project} has ${maxRunsOfProject} runs on this machine: wait, or end one with musterctl run --stop ${runs[0]?.note.unit}`,
     );

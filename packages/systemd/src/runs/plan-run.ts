@@ -3,11 +3,11 @@ import {
   lastOption,
   parseUnitFile,
   quadletTypeIn,
-  RunRefusedError,
+  ExecRefusedError,
   serializeUnitFile,
 } from '@muster/core';
-import type { Containers, RunRequest } from '@muster/core';
-import { readMark } from '@muster/core/confinement';
+import type { ContainerRuntime, ExecRequest } from '@muster/core';
+import { readConfinedMark } from '@muster/core/confinement';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { unitType } from '../dbus/unit-names.ts';
 import { isGenerated } from '../files/generated-text.ts';
@@ -25,11 +25,11 @@ import type { RunServices } from './run-services.ts';
 import type { RunDependencies, RunUnitManager } from './run-units.ts';
 
 export interface RunPlanDependencies extends RunDependencies {
-  readonly containers: Pick<Containers, 'generate'>;
+  readonly containers: Pick<ContainerRuntime, 'generate'>;
   /** Returns the stored text of a container, with the paths that its files have here. */
   readonly quadletText: (unit: string, hash: string) => Promise<string>;
   /** Returns why the written file of a confined unit must not run here, or null. */
-  readonly confinedProblem: (
+  readonly checkConfinedUnit: (
     unit: string,
     file: { hash: string; text: string },
   ) => Promise<string | null>;
@@ -46,7 +46,13 @@ const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
 /** Returns an error message if the request is invalid on any machine, otherwise null. */
-export function validateRunRequest({ id, unit, work, terminal, nohup }: RunRequest): string | null {
+export function validateRunRequest({
+  id,
+  unit,
+  work,
+  terminal,
+  nohup,
+}: ExecRequest): string | null {
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
     return `${JSON.stringify(unit)} is not the name of a unit or an instance`;
@@ -66,7 +72,7 @@ export function validateRunRequest({ id, unit, work, terminal, nohup }: RunReque
  */
 export async function planRun(
   parts: RunPlanDependencies,
-  request: RunRequest,
+  request: ExecRequest,
   tag: string,
 ): Promise<RunPlan> {
   const { units } = parts;
@@ -75,11 +81,11 @@ export async function planRun(
   const unit = (isTimer ? factsOf(request.unit, named.text).triggered : null) ?? request.unit;
   if (unitType(unit) !== 'service') refuse(`${unit} has no command: name a service or a timer`);
   const { hash, text: written } = isTimer ? ownFile(units, unit) : named;
-  const project = readMark(written)?.project;
-  if ((readMark(named.text)?.project ?? project) !== project)
+  const project = readConfinedMark(written)?.project;
+  if ((readConfinedMark(named.text)?.project ?? project) !== project)
     refuse(`${unit} is not confined like its timer: apply the project again`);
   if (project !== undefined) {
-    const problem = await parts.confinedProblem(unit, { hash, text: written });
+    const problem = await parts.checkConfinedUnit(unit, { hash, text: written });
     if (problem !== null) refuse(`${unit} cannot run here: ${problem}`);
   }
   const common = { unit: request.unit, ...(project && { project }) };
@@ -106,7 +112,7 @@ export async function planRun(
 
 async function derive(
   { units, containers }: RunPlanDependencies,
-  request: RunRequest,
+  request: ExecRequest,
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
 ): Promise<RunServices> {
   const file = parseUnitFile(text);
@@ -144,9 +150,9 @@ async function checkJob(
 function ownFile(units: RunUnitManager, unit: string): { hash: string; text: string } {
   const file = readManagedUnitFile(units.pathOf(unit));
   if (file !== null) return file;
-  throw new RunRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);
+  throw new ExecRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);
 }
 
 function refuse(message: string): never {
-  throw new RunRefusedError('not-runnable', message);
+  throw new ExecRefusedError('not-runnable', message);
 }

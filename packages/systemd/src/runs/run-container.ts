@@ -1,6 +1,6 @@
-import { embeddedPrefix, optionValues, parseUnitName } from '@muster/core';
-import type { RunRequest, UnitFile, UnitOption } from '@muster/core';
-import { withSharedLabel } from '@muster/core/files';
+import { embeddedSectionPrefix, optionValues, parseUnitName } from '@muster/core';
+import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
+import { withSharedSelinuxLabel } from '@muster/core/files';
 import { deriveService, expandNameSpecifiers } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { mountDependenciesOf, parseOptionLines, quoteExecWords } from './run-services.ts';
@@ -16,7 +16,7 @@ const ownSwitch = /^(?:-[Pdit]+|--(?:publish-all|detach|tty|interactive)(?:=.*)?
 /** Returns the Quadlet file from which podman's generator makes the service `copy`. */
 export function quadletFileForRun(
   original: OriginalService,
-  request: RunRequest,
+  request: ExecRequest,
   copy: string,
 ): UnitFile {
   const { unit, file } = original;
@@ -40,7 +40,7 @@ export function quadletFileForRun(
       ...deriveService(original, added).options,
       ...kept,
       ...parseOptionLines('Container', [`ContainerName=${name}`, `PodmanArgs=${args.join(' ')}`]),
-      ...file.options.filter(({ section }) => section.startsWith(embeddedPrefix)),
+      ...file.options.filter(({ section }) => section.startsWith(embeddedSectionPrefix)),
     ],
   };
 }
@@ -49,7 +49,7 @@ function withoutOwn(option: UnitOption): UnitOption[] {
   const { name, value } = option;
   if (name === 'Network') return [{ ...option, value: withoutAddresses(value) }];
   if (name !== 'PodmanArgs' || value === '')
-    return [{ ...option, value: withSharedLabel(name, value) }];
+    return [{ ...option, value: withSharedSelinuxLabel(name, value) }];
   const words = value.replaceAll('\\\n', ' ').match(/(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+/g) ?? [];
   const bare = words.map((word) => word.replace(/^(["'])(.*)\1$/, '$2'));
   const kept = words.flatMap((word, i) => {
@@ -75,7 +75,7 @@ function withoutAddresses(network: string): string {
  */
 export function splitContainerServices(
   generated: UnitFile,
-  { work }: RunRequest,
+  { work }: ExecRequest,
   copy: string,
 ): RunServices {
   const shared = [

@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream';
-import type { RunOutput } from '@muster/core';
+import type { ExecOutput } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { startJournalctl } from '../manager/journalctl.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -16,7 +16,7 @@ interface Reading {
 export async function* followRunJournal(
   { manager, env }: CheckCommandOptions,
   { unit, since, ended, detached }: Reading,
-): AsyncGenerator<RunOutput> {
+): AsyncGenerator<ExecOutput> {
   const match = `${manager === 'user' ? '--user-unit' : '--unit'}=${unit}`;
   const format = ['--output=json', '--output-fields=MESSAGE,UNIT,USER_UNIT', '--all', '--no-tail'];
   let from = `--since=@${(since / 1000).toFixed(3)}`;

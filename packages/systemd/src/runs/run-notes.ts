@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseRecord, readExit } from '@muster/core';
-import type { Fields, RunResult } from '@muster/core';
+import type { JsonFields, ExecResult } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
 const stopReasons = ['request', 'timeout', 'hangup'] as const;
@@ -24,7 +24,7 @@ export interface SavedRunState {
   readonly isJoined?: boolean;
   readonly invocation?: string;
   readonly stopped?: RunStopReason;
-  readonly result?: RunResult;
+  readonly result?: ExecResult;
   /** When the run's units and sockets were removed, leaving only this note. */
   readonly clearedAt?: number;
 }
@@ -53,11 +53,11 @@ export function loadRunState(directory: string): SavedRunState | null {
   return parsed.record;
 }
 
-function readStop(f: Fields): Pick<SavedRunState, 'stopped'> {
+function readStop(f: JsonFields): Pick<SavedRunState, 'stopped'> {
   return f.optionalText('stopped') ? { stopped: f.oneOf('stopped', stopReasons) } : {};
 }
 
-function readResult(f: Fields): RunResult {
+function readResult(f: JsonFields): ExecResult {
   const type = f.oneOf('type', ['exited', 'not-started', 'unknown'] as const);
   if (type !== 'exited') return { type, reason: f.text('reason') };
   return { type, exit: readExit(f.object('exit')), ...readStop(f) };

@@ -1,5 +1,5 @@
-import { failureText } from '@muster/core';
-import type { RunResult, UnitRun } from '@muster/core';
+import { formatUnitFailure } from '@muster/core';
+import type { ExecResult, UnitInvocation } from '@muster/core';
 import type { SavedRunState } from './run-notes.ts';
 
 /**
@@ -10,10 +10,10 @@ import type { SavedRunState } from './run-notes.ts';
  */
 export function deriveRunResult(
   { service, kind, stopped: ordered }: SavedRunState,
-  end: UnitRun | null,
+  end: UnitInvocation | null,
   seen: Readonly<Record<'isWatched' | 'isExecuted' | 'isDown', boolean>>,
-): RunResult {
-  const notStarted = (why: string): RunResult => ({
+): ExecResult {
+  const notStarted = (why: string): ExecResult => ({
     type: 'not-started',
     reason: `${service} did not start (${why}): see journalctl -u ${service} on its machine`,
   });
@@ -25,7 +25,8 @@ export function deriveRunResult(
   const result = end.result ?? 'success';
   const status = exit?.status ?? 0;
   // Any exit status counts as a start, since a command's own 217 looks like systemd's failure.
-  if (exit === null && !seen.isExecuted) return notStarted(failureText(service, result, exit));
+  if (exit === null && !seen.isExecuted)
+    return notStarted(formatUnitFailure(service, result, exit));
   if (exit === null && kind !== 'job')
     return { type: 'unknown', reason: `systemd has no exit status of ${service}` };
   const stopped = ordered ?? (result === 'timeout' && kind !== 'job' ? 'timeout' : undefined);

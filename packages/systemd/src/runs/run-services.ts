@@ -1,5 +1,5 @@
 import { lastOption, optionValues, parseUnitFile, parseUnitName } from '@muster/core';
-import type { RunRequest, UnitFile, UnitOption } from '@muster/core';
+import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
 import { derivedServiceName, deriveService } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
@@ -41,7 +41,7 @@ export function quoteExecWords(words: readonly string[]): string {
 }
 
 /** Derives the service that runs the command, without what `withRunSupervision` adds. */
-export function deriveRunService(original: OriginalService, { work }: RunRequest): UnitFile {
+export function deriveRunService(original: OriginalService, { work }: ExecRequest): UnitFile {
   const { file } = original;
   const commands =
     work.type === 'command'
@@ -96,7 +96,7 @@ export function leaseBindingOptions(unit: string, directory: string): UnitOption
  */
 export function withRunSupervision(
   copy: UnitFile,
-  { unit, timeoutMs }: RunRequest,
+  { unit, timeoutMs }: ExecRequest,
   streams: readonly string[],
 ): UnitFile {
   const isList = optionValues(copy, 'Service', 'ExecStart').length > 1;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import type { Writable } from 'node:stream';
 import { parseUnitName } from '@muster/core';
-import type { RunOutput } from '@muster/core';
+import type { ExecOutput } from '@muster/core';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { startProgram } from '../programs/run-program.ts';
 import type { RunDependencies } from './run-units.ts';
@@ -44,7 +44,7 @@ export class RunStreams {
     this.#onEnd = onEnd;
   }
 
-  get output(): AsyncIterable<RunOutput> {
+  get output(): AsyncIterable<ExecOutput> {
     return this.#output;
   }
 
@@ -79,7 +79,7 @@ export class RunStreams {
     else void before().then(() => this.#input.pipe(sink));
   }
 
-  collect(stream: RunOutput['stream'], source: Readable): void {
+  collect(stream: ExecOutput['stream'], source: Readable): void {
     this.#sources.add(source);
     source.on('data', (data: Buffer) => {
       if (!this.#isAbandoned && !this.#output.push({ stream, data })) source.pause();

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { SystemdUnavailableError } from '@muster/core';
-import type { RunRequest, WindowSize } from '@muster/core';
+import type { ExecRequest, TerminalSize } from '@muster/core';
 import { readErrorOutput } from '../manager/journalctl.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import type { RunStreams } from './run-streams.ts';
@@ -9,7 +9,7 @@ import type { RunDependencies } from './run-units.ts';
 export interface Terminal {
   /** The unit-file lines that attach a service to the terminal. */
   readonly lines: readonly string[];
-  readonly resize: (size: WindowSize) => void;
+  readonly resize: (size: TerminalSize) => void;
 }
 
 const openLimitMs = 30_000;
@@ -22,7 +22,7 @@ const openLimitMs = 30_000;
 export async function openTerminal(
   { manager, env, clock, units }: RunDependencies,
   holder: string,
-  first: NonNullable<RunRequest['terminal']>,
+  first: NonNullable<ExecRequest['terminal']>,
   streams: RunStreams,
 ): Promise<Terminal> {
   const args = [`--${manager}`, '--pty', '--quiet', '--collect', `--unit=${holder}`];
@@ -49,8 +49,8 @@ export async function openTerminal(
     await clock.sleep(20, units.closed);
   }
   const path = await units.ofService(holder, 'TTYPath');
-  let wanted: WindowSize = first;
-  const apply = async (size: WindowSize): Promise<void> => {
+  let wanted: TerminalSize = first;
+  const apply = async (size: TerminalSize): Promise<void> => {
     // Skip outdated sizes, and a closed terminal, whose path may already belong to another one.
     if (size !== wanted || !isOpen()) return;
     const stty = ['stty', '-F', path, 'rows', `${size.rows}`, 'cols', `${size.columns}`];

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { backoffMs, serializeUnitFile } from '@muster/core';
-import type { UnitFile, UnitRun } from '@muster/core';
+import type { UnitFile, UnitInvocation } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { ReconnectingBus } from '../dbus/bus.ts';
@@ -103,7 +103,7 @@ export class RunUnitManager {
   }
 
   /** Like `readUnitRun`, but also returns the exit status or signal of a successful run. */
-  async end(name: string): Promise<UnitRun> {
+  async end(name: string): Promise<UnitInvocation> {
     const read = (from: string, property: string): Promise<unknown> =>
       this.#calls().property(name, from, property);
     const [run, code, status] = await Promise.all([

@@ -1,4 +1,4 @@
-import { ListCopy, rowKeys } from '@muster/protocol';
+import { ListCache, rowKeys } from '@muster/protocol';
 import type {
   ClusterBody,
   DrainBody,
@@ -23,9 +23,9 @@ const othersMaxAgeMs = 15_000;
 
 /** Fetches all API data that the page shows. Long lists are fetched incrementally. */
 export class ClusterFetcher {
-  readonly #machines = new ListCopy<MachineBody>(rowKeys.machines);
-  readonly #units = new ListCopy<UnitBody>(rowKeys.units);
-  readonly #states = new ListCopy<UnitStateBody>(rowKeys.states);
+  readonly #machines = new ListCache<MachineBody>(rowKeys.machines);
+  readonly #units = new ListCache<UnitBody>(rowKeys.units);
+  readonly #states = new ListCache<UnitStateBody>(rowKeys.states);
   #updates: UpdatesBody = { revision: 0, groups: [], machines: [] };
   #updatesDueAt = 0;
   #others: Pick<ClusterResponses, 'units' | 'machines'> = { units: [], machines: [] };

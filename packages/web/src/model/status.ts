@@ -1,9 +1,9 @@
 import type { Condition } from '@muster/core';
 import {
-  checkNote,
+  healthCheckNote,
   conditionOf,
-  explainedFailure,
-  keptNote,
+  explainFailure,
+  keptCopyNote,
   needsAttention,
 } from '@muster/core/browser';
 import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
@@ -66,7 +66,7 @@ export function evaluateCopyStatus(
   const status = hasFailed ? 'failed' : (statusByCondition[condition] ?? 'changing');
   return {
     status,
-    reason: explainedFailure(judged) ?? checkNote(state) ?? (state.kept ? keptNote : null),
+    reason: explainFailure(judged) ?? healthCheckNote(state) ?? (state.kept ? keptCopyNote : null),
   };
 }
 

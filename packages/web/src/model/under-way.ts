@@ -1,4 +1,4 @@
-import { groupBy, some } from '@muster/core/browser';
+import { groupBy, shortList } from '@muster/core/browser';
 import type { UpdatesBody } from '@muster/protocol';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { formatNumber, joinWithDots, pluralize } from './text.ts';
@@ -111,7 +111,7 @@ function* rebalance({ summary }: ClusterResponses): Generator<Work> {
       end?.reason,
     ),
     steps: moves.map(({ units, from, to }) => ({
-      subject: some(units),
+      subject: shortList(units),
       state: `from ${from} to ${to}`,
     })),
   };

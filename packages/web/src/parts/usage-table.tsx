@@ -1,7 +1,7 @@
 import { useRef } from 'preact/hooks';
-import { formatBytes, useBetween } from '@muster/core/browser';
-import type { CopyUse } from '@muster/core/browser';
-import type { UseBody } from '@muster/protocol';
+import { formatBytes, usageBetweenSamples } from '@muster/core/browser';
+import type { CopyUsage } from '@muster/core/browser';
+import type { UsageBody } from '@muster/protocol';
 import { requestJson } from '../live/requests.ts';
 import { sleep } from '../live/waiting.ts';
 import { machineName } from '../model/cluster.ts';
@@ -13,7 +13,7 @@ import { ErrorMessage, Text } from './text.tsx';
 const refreshMs = 2000;
 const size = (bytes: number | null) => (bytes === null ? null : formatBytes(Math.round(bytes)));
 
-const columns = Object.entries<(copy: CopyUse) => string | number | null>({
+const columns = Object.entries<(copy: CopyUsage) => string | number | null>({
   CPU: ({ cpus }) => (cpus === null ? null : `${Math.round(cpus * 100)}%`),
   memory: (copy) => size(copy.memoryBytes),
   limit: (copy) => size(copy.memoryMaxBytes),
@@ -26,7 +26,7 @@ const columns = Object.entries<(copy: CopyUse) => string | number | null>({
 /** Shows the figures of `musterctl top` for one unit or machine. */
 export function ResourceUsageTable({ of, name }: { of: 'unit' | 'machine'; name: string }) {
   const { cluster } = usePage();
-  const last = useRef<{ body: UseBody; tookMs: number; signal: AbortSignal } | null>(null);
+  const last = useRef<{ body: UsageBody; tookMs: number; signal: AbortSignal } | null>(null);
   const read = async (signal: AbortSignal) => {
     // Ignore a sample from before the tab was hidden, which would average over too long a time.
     const before = last.current?.signal === signal ? last.current : null;
@@ -34,14 +34,14 @@ export function ResourceUsageTable({ of, name }: { of: 'unit' | 'machine'; name:
     await sleep((before?.tookMs ?? 0) - refreshMs, signal);
     signal.throwIfAborted();
     const began = performance.now();
-    const body = await requestJson<UseBody>(`v1/use?${of}=${encodeURIComponent(name)}`);
+    const body = await requestJson<UsageBody>(`v1/use?${of}=${encodeURIComponent(name)}`);
     last.current = { body, tookMs: performance.now() - began, signal };
-    return { ...body, copies: useBetween(before?.body.machines ?? [], body.machines) };
+    return { ...body, copies: usageBetweenSamples(before?.body.machines ?? [], body.machines) };
   };
   const { value, problem } = usePolling(read, name, refreshMs);
   const { copies = [], missing = [] } = value ?? {};
   if (copies.length + missing.length === 0 && problem === undefined) return null;
-  const nameOf = ({ unit, machine }: CopyUse): string =>
+  const nameOf = ({ unit, machine }: CopyUsage): string =>
     of === 'unit' ? machineName(cluster, machine) : shortUnitName(unit);
   const sorted = copies.toSorted(
     (a, b) => (b.memoryBytes ?? 0) - (a.memoryBytes ?? 0) || naturalOrder(nameOf(a), nameOf(b)),

@@ -1,7 +1,13 @@
 import { createHash } from 'node:crypto';
 import { EventEmitter, on } from 'node:events';
 import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
-import type { Assignment, Inspector, Machine, MachineTask, StateReport } from '@muster/core';
+import type {
+  Assignment,
+  UnitInspector,
+  Machine,
+  MaintenanceTask,
+  StateReport,
+} from '@muster/core';
 import { ApiFixture, here } from '../../../api/src/testing/fixture.ts';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import {
@@ -185,7 +191,7 @@ export class MadeUpCluster {
     const { store } = this.api.cluster;
     const id = idOf(machine);
     const origin = { by: 'root@ams-01', at: Date.now() };
-    const task: MachineTask = {
+    const task: MaintenanceTask = {
       type: 'reboot',
       state,
       origin,
@@ -230,11 +236,11 @@ const meter = {
   },
 };
 
-class Journals implements Inspector {
+class Journals implements UnitInspector {
   readonly written = new EventEmitter();
   readonly #texts = new Map<string, string>();
   readonly status = async (): Promise<string> => '   Active: active (running)\n';
-  readonly use: Inspector['use'] = async () => [
+  readonly use: UnitInspector['use'] = async () => [
     { unit: 'api@1.service', memoryBytes: 3 * 2 ** 30, cpuNs: performance.now() * 2e6, tasks: 9 },
   ];
 

@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import type { MachineBody, MachineUseBody } from '@muster/protocol';
+import type { MachineBody, MachineUsageBody } from '@muster/protocol';
 import { requestJson } from '../live/requests.ts';
 import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
@@ -115,7 +115,7 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
 
 function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) {
   const { value, problem } = usePolling(
-    () => requestJson<MachineUseBody>(`v1/machines/${id}/use`),
+    () => requestJson<MachineUsageBody>(`v1/machines/${id}/use`),
     id,
     5000,
   );

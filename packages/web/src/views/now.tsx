@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import { some, votesPhrase } from '@muster/core/browser';
+import { shortList, describeQuorum } from '@muster/core/browser';
 import type { CausesBody } from '@muster/protocol';
 import { fetchLastLogLine } from '../live/journal.ts';
 import type { Cluster } from '../model/cluster.ts';
@@ -57,9 +57,9 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
     `${pluralize(copies.filter(({ status }) => status === 'up').length, 'unit copy', 'unit copies')} up`,
     changing > 0 && `${formatNumber(changing)} changing`,
     counts.away > 0 && `musterd is stopped on ${pluralize(counts.away, 'machine')}`,
-    gone.length > 0 && `${some(gone, 2)} ${gone.length === 1 ? 'has' : 'have'} left`,
+    gone.length > 0 && `${shortList(gone, 2)} ${gone.length === 1 ? 'has' : 'have'} left`,
     leader && `led by ${leader.machine}`,
-    votes !== undefined && votesPhrase(votes),
+    votes !== undefined && describeQuorum(votes),
   );
 }
 

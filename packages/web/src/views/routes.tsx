@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import { some } from '@muster/core/browser';
+import { shortList } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
 import { requestJson } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
@@ -87,7 +87,7 @@ function RouteRow(props: { route: Route; status: Status; entries: number; starts
             `${servedBy.length} of ${pluralize(props.entries, 'proxy', 'proxies')}`,
           )}
         </span>
-        <LinkedText of={some(units, 2)} />
+        <LinkedText of={shortList(units, 2)} />
         <span>
           <Text of={certificate ? `certificate: ${certificate.summary}` : 'plain HTTP'} />
           {certificate?.note && (

@@ -1,5 +1,5 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { groupBy, some } from '@muster/core/browser';
+import { groupBy, shortList } from '@muster/core/browser';
 import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
 import { requestJson, unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
@@ -161,7 +161,7 @@ function WhyHere({ unit: { body, status } }: { unit: Unit }) {
           {(same) => (
             <div class="row" data-row>
               <LinkedText
-                of={some(
+                of={shortList(
                   same.map(({ machine }) => machine),
                   2,
                 )}

@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks';
 import { groupBy } from '@muster/core/browser';
-import type { Several } from '@muster/core/browser';
+import type { NonEmptyArray } from '@muster/core/browser';
 import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
 import {
@@ -31,7 +31,7 @@ import { getUrlParam, machineHref, unitHref } from '../parts/url-hash.ts';
 
 interface Group {
   readonly name: string;
-  readonly units: Several<Unit>;
+  readonly units: NonEmptyArray<Unit>;
   readonly status: Status;
 }
 

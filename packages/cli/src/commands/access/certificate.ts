@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import type { HolderBody } from '@muster/protocol';
-import { rolePhrase } from '@muster/trust';
+import type { IdentityBody } from '@muster/protocol';
+import { describeRole } from '@muster/trust';
 import { OperationError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
@@ -60,11 +60,11 @@ async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly 
     .map(({ id }) => id);
 }
 
-function cellsOf({ name, hostname, expiresAt, state, ...rights }: HolderBody): string[] {
-  return [name, rolePhrase(rights), hostname ?? '-', formatLocalDate(expiresAt), state];
+function cellsOf({ name, hostname, expiresAt, state, ...rights }: IdentityBody): string[] {
+  return [name, describeRole(rights), hostname ?? '-', formatLocalDate(expiresAt), state];
 }
 
-async function findHolder(client: ApiClient, text: string): Promise<HolderBody> {
+async function findHolder(client: ApiClient, text: string): Promise<IdentityBody> {
   const { certificates } = await client.certificates().catch(throwUpgradeHint);
   const named = certificates.find(({ name }) => name === text);
   if (named !== undefined) return named;

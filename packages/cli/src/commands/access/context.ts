@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { expiryOf } from '@muster/trust';
+import { certificateExpiryOf } from '@muster/trust';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { localApiSocket } from '../../connection/endpoint-option.ts';
@@ -9,7 +9,7 @@ import {
   selectCluster,
   selectedCluster,
 } from '../../connection/logins.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
 import { formatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
@@ -60,7 +60,7 @@ function readRow(cluster: string, { environment, terminal }: Context): Row | nul
       isSelected: cluster === selectedCluster(environment),
       name: /^CN=(.*)$/m.exec(subject)?.[1] ?? '',
       role: /^OU=(.*)$/m.exec(subject)?.[1] ?? '',
-      expiresAt: expiryOf(tls.cert),
+      expiresAt: certificateExpiryOf(tls.cert),
       servers,
     };
   } catch (error) {
@@ -74,7 +74,7 @@ function tableOf(rows: readonly Row[]): string[] {
   const cells = rows.map(({ isSelected, cluster, name, role, expiresAt, servers }) => {
     const hosts = servers.join(',').replaceAll('https://', '');
     return [isSelected ? '*' : '', cluster, name, role, formatLocalDate(expiresAt), hosts].map(
-      printable,
+      escapeControls,
     );
   });
   return formatTable(['', 'CLUSTER', 'NAME', 'ROLE', 'UNTIL', 'SERVERS'], cells, false);

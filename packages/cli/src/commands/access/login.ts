@@ -1,9 +1,14 @@
 import path from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { greetServer, joinCluster, urlOfAddress, WrongClusterError } from '@muster/client';
+import {
+  findServerAcceptingCertificate,
+  joinCluster,
+  urlOfAddress,
+  WrongClusterError,
+} from '@muster/client';
 import { InvalidInputError } from '@muster/core';
-import { createKey, parseToken, rolePhrase } from '@muster/trust';
+import { createKey, parseToken, describeRole } from '@muster/trust';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
@@ -20,7 +25,7 @@ import {
   writeLogin,
   writeLoginAddresses,
 } from '../../connection/logins.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
 import { formatLocalDate } from '../../output/time-text.ts';
 
 interface LoginOptions {
@@ -77,7 +82,7 @@ async function login(
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
   writeLogin(wanted ?? place(cluster), credentials, { key, urls });
   if (directory === undefined) selectCluster(cluster, environment);
-  const who = printable(`${credentials.name} (${rolePhrase(credentials)})`);
+  const who = escapeControls(`${credentials.name} (${describeRole(credentials)})`);
   const until = formatLocalDate(credentials.expiresAt);
   terminal.print(`Logged in to cluster ${cluster} as ${who}, until ${until}.`);
   if (directory !== undefined) terminal.print(`ca.pem, cert.pem and key.pem are in ${directory}.`);
@@ -106,7 +111,7 @@ async function readdress(
     const found = readLogin(candidate, environment);
     const isLast = candidate === candidates.at(-1);
     if (isLast) assertLoginNotExpired(found);
-    const answer = await greetServer(addresses, { tls: found.tls, owner }).catch(
+    const answer = await findServerAcceptingCertificate(addresses, { tls: found.tls, owner }).catch(
       (error: unknown) => {
         if (error instanceof WrongClusterError && !isLast) return null;
         throw error;

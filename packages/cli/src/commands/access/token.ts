@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import type { TokenBody } from '@muster/protocol';
-import { apiPort, idOfToken, rolePhrase } from '@muster/trust';
+import { apiPort, idOfToken, describeRole } from '@muster/trust';
 import { UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
@@ -91,7 +91,7 @@ async function create(
 }
 
 function cellsOf({ id, name, expiresAt, createdBy, ...rights }: TokenBody): string[] {
-  return [id, rolePhrase(rights), name ?? '-', formatLocalDateTime(expiresAt), createdBy];
+  return [id, describeRole(rights), name ?? '-', formatLocalDateTime(expiresAt), createdBy];
 }
 
 /** Extracts the token's id. The secret must not be sent, as request paths go to the audit log. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { firstFewSentences, groupReasons, some } from '@muster/core';
+import { firstFewSentences, groupByReason, shortList } from '@muster/core';
 import type { DrainBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
@@ -81,12 +81,12 @@ function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): 
   const staying = units.flatMap(({ unit, type, reason }) =>
     type === 'stays' ? [{ unit, reason: withMachineLabels(reason ?? '', nameOf) }] : [],
   );
-  const stays = groupReasons(staying).flatMap(({ items }) =>
+  const stays = groupByReason(staying).flatMap(({ items }) =>
     firstFewSentences(items, ({ unit, reason }) => `${unit} stays: ${reason}`),
   );
   const running = leftRunning(units);
   const verb = running.length === 1 ? 'runs' : 'run';
-  const but = running.length === 0 ? '' : `, but ${some(running)} still ${verb} there`;
+  const but = running.length === 0 ? '' : `, but ${shortList(running)} still ${verb} there`;
   return [
     `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved.`,
     ...stays,
@@ -118,6 +118,6 @@ function throwIfLeftRunning({ machine, units }: DrainBody, nameOf: NameOf): void
   const running = leftRunning(units);
   if (running.length === 0) return;
   throw new OperationError(
-    `the drain leaves ${some(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
+    `the drain leaves ${shortList(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
   );
 }

@@ -6,7 +6,7 @@ import type {
   AbsentMachineBody,
   MachineBody,
   MachinesBody,
-  MachineUseBody,
+  MachineUsageBody,
 } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { collectValues } from '../../args/option-values.ts';
@@ -65,7 +65,7 @@ function rowsOf({ machines, absent }: MachinesBody, showsAbsent: boolean): Row[]
     : [...machines];
 }
 
-type UsageById = ReadonlyMap<string, MachineUseBody>;
+type UsageById = ReadonlyMap<string, MachineUsageBody>;
 
 const maxParallelRequests = 16;
 
@@ -74,7 +74,7 @@ async function requestUsage(
   client: ApiClient,
   machines: readonly MachineBody[],
 ): Promise<UsageById> {
-  const usage = new Map<string, MachineUseBody>();
+  const usage = new Map<string, MachineUsageBody>();
   await forEachLimited(machines, maxParallelRequests, async ({ id }) => {
     try {
       usage.set(id, await client.machineUse(id));

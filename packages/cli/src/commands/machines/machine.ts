@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ForgottenBody, MachineBody } from '@muster/protocol';
+import type { MachineForgottenBody, MachineBody } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
@@ -38,7 +38,7 @@ async function forget(context: Context, names: readonly string[], options: Optio
     messagePrinter(context, options)(line);
   }
   await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
-  const results: ForgottenBody[] = [];
+  const results: MachineForgottenBody[] = [];
   for (const id of machines) {
     const forgotten = await client.forgetMachine(id);
     results.push(forgotten);
@@ -59,7 +59,7 @@ function refusalText({ id, awaySince }: MachineBody): string {
   return `machine ${id} ${how}: only a machine that is absent can be forgotten`;
 }
 
-function resultText({ machine, result }: ForgottenBody): string {
+function resultText({ machine, result }: MachineForgottenBody): string {
   return result === 'unknown'
     ? `Nothing is known of machine ${machine}.`
     : `Machine ${machine} is forgotten.`;

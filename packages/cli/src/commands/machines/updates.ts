@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { GroupPatch } from '@muster/protocol';
+import type { UpdateGroupPatch } from '@muster/protocol';
 import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { formatOption, printData } from '../../output/print-data.ts';
@@ -56,7 +56,7 @@ export function addUpdatesCommand(program: Command, context: Context): void {
 async function change(
   { connect, terminal }: Context,
   { output }: OutputOptions,
-  { group, patch }: { readonly group: string; readonly patch: GroupPatch | null },
+  { group, patch }: { readonly group: string; readonly patch: UpdateGroupPatch | null },
 ): Promise<void> {
   const client = connect();
   const body = await client.setUpdates(group, patch).catch(throwUpgradeHint);

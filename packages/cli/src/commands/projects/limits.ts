@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { formatBytes, parseByteAmount, parseMilliCpus, some } from '@muster/core';
-import { formatPortSpan, prefixOf } from '@muster/core/confinement';
+import { formatBytes, parseByteAmount, parseMilliCpus, shortList } from '@muster/core';
+import { formatPortSpan, projectPrefix } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import type { LimitsBody, LimitsRequest } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
@@ -10,7 +10,7 @@ import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
 import { formatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
@@ -31,7 +31,7 @@ const columns: Columns<Row> = {
     units: ({ used, units }) => `${used.units}/${units}`,
     ports: ({ ports }) => ports.map(formatPortSpan).join() || '-',
     hosts: ({ hosts }) => hosts.join() || '-',
-    machines: ({ machines }) => printable(machines.join()) || '-',
+    machines: ({ machines }) => escapeControls(machines.join()) || '-',
     denied: ({ denyAddresses }) => denyAddresses.join() || '-',
   },
   normal,
@@ -95,12 +95,15 @@ async function set(context: Context, project: string, options: SetOptions): Prom
     .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
     .catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, body);
-  else terminal.print(`Project ${project} is confined. Its names begin with ${prefixOf(project)}.`);
+  else
+    terminal.print(
+      `Project ${project} is confined. Its names begin with ${projectPrefix(project)}.`,
+    );
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);
 }
 
 function warn({ terminal }: Context, warnings: readonly string[]): void {
-  for (const warning of warnings) terminal.printError(printable(`warning: ${warning}`));
+  for (const warning of warnings) terminal.printError(escapeControls(`warning: ${warning}`));
 }
 
 function machineWarnings(rows: readonly Row[]): string[] {
@@ -116,7 +119,7 @@ function machineWarnings(rows: readonly Row[]): string[] {
   if (names.size === 0) return warnings;
   return [
     ...warnings,
-    `systemd ignores SocketBindDeny= on ${some([...names].sort(), 10)}, so a confined program there can take the ports of others`,
+    `systemd ignores SocketBindDeny= on ${shortList([...names].sort(), 10)}, so a confined program there can take the ports of others`,
   ];
 }
 

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { exitStatus, ExitStatusError, OperationError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
 import { printData } from '../../output/print-data.ts';
 import { stuckMessage } from '../../projects/failure-logs.ts';
 import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
@@ -37,7 +37,7 @@ export function addPlanCommand(program: Command, context: Context): void {
           stuckMessage(rollout, programName, false),
           planned.machineOf,
         );
-        terminal.printError(printable(`warning: ${text}`));
+        terminal.printError(escapeControls(`warning: ${text}`));
       }
       if ((hasChanges || isStuck) && options.exitCode === true)
         throw new ExitStatusError(exitStatus.hasChanges);

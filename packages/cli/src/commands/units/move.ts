@@ -9,7 +9,7 @@ import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
 import { formatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { openReporter, waitTimeoutMs } from '../../progress/change-options.ts';
@@ -46,11 +46,11 @@ async function move(
   const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'leaves-data')
       return throwUpgradeHint(error);
-    terminal.printError(`warning: ${printable(error.message)}`);
+    terminal.printError(`warning: ${escapeControls(error.message)}`);
     await confirm(
       terminal,
       request,
-      `Move it, to run with what ${printable(nameOf(machine))} has?`,
+      `Move it, to run with what ${escapeControls(nameOf(machine))} has?`,
     );
     return client.moveUnit(name, machine, { leaveData: true });
   });

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
-import { printable } from '@muster/core';
+import { escapeControls } from '@muster/core';
 import { ExitStatusError, OperationError, UsageError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
@@ -39,7 +39,7 @@ export function addRunCommand(program: Command, context: Context): void {
         throw new UsageError('--stop ends all runs of the unit: leave out the command and --nohup');
       }
       const { status, message } = await run(context, name, words, options).catch(notStarted);
-      if (message !== null) context.terminal.printError(printable(message));
+      if (message !== null) context.terminal.printError(escapeControls(message));
       if (status !== 0) throw new ExitStatusError(status);
     });
 }
@@ -76,9 +76,9 @@ async function stop(
   const only = machine === undefined ? undefined : await findMachine(client, machine);
   const { stopped, failed } = await client.stopRuns(name, only).catch(explainOlder);
   for (const { unit, hostname } of stopped)
-    terminal.print(printable(`Stopped ${unit} on ${hostname}`));
+    terminal.print(escapeControls(`Stopped ${unit} on ${hostname}`));
   for (const { hostname, reason } of failed) {
-    terminal.printError(printable(`error: runs may continue on ${hostname}: ${reason}`));
+    terminal.printError(escapeControls(`error: runs may continue on ${hostname}: ${reason}`));
   }
   if (failed.length > 0) throw new ExitStatusError(1);
   if (stopped.length === 0) terminal.printError(`${name} has no runs`);

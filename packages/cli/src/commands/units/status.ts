@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
-import { ApiError, nullFor } from '@muster/client';
+import { ApiError, nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import {
-  checkNote,
-  crashNote,
-  explainedFailure,
+  healthCheckNote,
+  describeCrash,
+  explainFailure,
   factsOf,
   isActive,
   parseUnitName,
 } from '@muster/core';
-import { downloadPhrase } from '@muster/core/files';
-import { keptNote } from '@muster/core/recovery';
-import type { FailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
+import { describeDownload } from '@muster/core/files';
+import { keptCopyNote } from '@muster/core/recovery';
+import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
 import { exitStatus, ExitStatusError } from '../../args/errors.ts';
 import { behaviourByProgram } from '../../args/program-behaviour.ts';
 import { assertNotStale, isUnavailableError } from '../../connection/api-errors.ts';
@@ -94,7 +94,7 @@ async function showCluster(context: Context, { output }: Options): Promise<void>
   }
 }
 
-const nullIfOlder = nullFor('no-such-path');
+const nullIfOlder = nullOnErrorCode('no-such-path');
 
 /** Prints the status of the contacted musterd itself, for when it cannot reach the cluster. */
 async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<void> {
@@ -163,7 +163,7 @@ async function showStatus(context: Context, { args, options }: StatusRequest): P
       if (!isFirst) terminal.print('');
       isFirst = false;
       const detail = programName === 'fleetctl' ? null : await client.unit(unit.name);
-      const kept = keptOn.includes(machineId) && programName !== 'fleetctl' ? [keptNote] : [];
+      const kept = keptOn.includes(machineId) && programName !== 'fleetctl' ? [keptCopyNote] : [];
       await terminal.write(
         Buffer.from(withNotes(text, [...kept, ...clusterNotes(detail, machineId)])),
       );
@@ -190,7 +190,7 @@ async function showGroup({ terminal, connect }: Context, template: string): Prom
 function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   if (unit === null) return [];
   const state = unit.states.find((each) => each.machine === machine);
-  const download = downloadPhrase(state);
+  const download = describeDownload(state);
   const flapping = state?.flapping ?? null;
   const heldBack = unit.assignments.find((each) => each.machine === machine)?.heldBack;
   return [
@@ -208,8 +208,8 @@ function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
 
 /** Returns notes on health checks and crashes, which `systemctl status` does not show. */
 function runNotes(state: UnitStateBody): string[] {
-  const crash = state.crash && isActive(state) ? crashNote(state.unit, state.crash) : null;
-  return [checkNote(state), crash].filter((note) => note !== null);
+  const crash = state.crash && isActive(state) ? describeCrash(state.unit, state.crash) : null;
+  return [healthCheckNote(state), crash].filter((note) => note !== null);
 }
 
 /** Returns exit status 3 if the copy's health check is not passing, and otherwise 0. */
@@ -221,7 +221,7 @@ function checkStatusOf(unit: UnitDetailBody | null, machine: string): number {
 /** Explains an unexpected exit or an unsupported unit type, which systemctl does not report. */
 function endNotes({ condition, ...state }: UnitStateBody): string[] {
   if (condition === 'ended' || condition === 'unknown')
-    return [explainedFailure({ ...state, condition }) ?? condition];
+    return [explainFailure({ ...state, condition }) ?? condition];
   return state.result === 'unsupported' && state.failure !== null ? [state.failure] : [];
 }
 
@@ -231,7 +231,7 @@ function reservationNotes(text: string | null, name: string): string[] {
   return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
 }
 
-function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): string {
+function failureNote({ attempts, limit, isExhausted, machines }: RescheduleFailuresBody): string {
   const of = limit === null ? '' : ` of ${limit}`;
   const where = machines.map((machine) => machine.slice(0, 8)).join(', ');
   const end = isExhausted ? '; it is not tried again by itself' : '';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import type { UnitRequest } from '@muster/protocol';
 import type { ProgramName } from '../../args/program-name.ts';
 import type { Context } from '../../connection/context.ts';
@@ -38,7 +38,7 @@ async function askFirst(
   if (!terminal.canPrompt || options.yes === true || programName === 'fleetctl') return;
   const names = new Set(requests.map(({ name }) => name));
   if (![...names].some((name) => name.includes('@'))) return;
-  const failed = await connect().failedChanges().catch(nullFor('no-such-path'));
+  const failed = await connect().failedChanges().catch(nullOnErrorCode('no-such-path'));
   const freed = (failed?.changes ?? []).filter(
     ({ unit, next }) => names.has(unit) && next !== null,
   );

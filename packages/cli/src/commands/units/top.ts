@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { quadletUnitName, sampleKeptMs, useBetween } from '@muster/core';
-import type { CopyUse } from '@muster/core';
-import type { UseBody, UseQuery } from '@muster/protocol';
+import { quadletUnitName, usageSampleCacheMs, usageBetweenSamples } from '@muster/core';
+import type { CopyUsage } from '@muster/core';
+import type { UsageBody, UsageQuery } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import { isUnavailableError, throwUpgradeHint } from '../../connection/api-errors.ts';
@@ -35,7 +35,7 @@ interface Options extends ListOptions, FilterOptions {
 
 const refreshMs = 2000;
 /** The pause before the second sample. It outlasts the machines' cache of the first sample. */
-const firstPauseMs = sampleKeptMs + 100;
+const firstPauseMs = usageSampleCacheMs + 100;
 /** The most unit names that `GET /v1/use` accepts. With more, all units are requested. */
 const maxNames = 20;
 
@@ -59,8 +59,8 @@ async function top(context: Context, args: readonly string[], options: Options):
   const query = await queryOf(client, names, options);
   const read = (signal?: AbortSignal) => client.use(query, signal).catch(throwUpgradeHint);
   const columns = usageColumns(options.full === true);
-  const copiesOf = (before: UseBody, after: UseBody): CopyUse[] => {
-    const copies = useBetween(before.machines, after.machines);
+  const copiesOf = (before: UsageBody, after: UsageBody): CopyUsage[] => {
+    const copies = usageBetweenSamples(before.machines, after.machines);
     return sortUsageRows(
       filterByUnit(names, copies, ({ unit }) => unit),
       options.sort,
@@ -71,7 +71,7 @@ async function top(context: Context, args: readonly string[], options: Options):
   const isLive = options.once !== true && ['table', 'wide'].includes(options.output);
   const screen = isLive ? context.terminal.openScreen() : null;
   if (screen !== null) {
-    const linesOf = (before: UseBody, after: UseBody): string[] => {
+    const linesOf = (before: UsageBody, after: UsageBody): string[] => {
       const { header, rows } = tableLines(context, columns, options, copiesOf(before, after));
       // Warnings come first, because the screen cuts off the end of a long table.
       return [...missingUsageWarnings(after, 3), ...header, ...rows];
@@ -92,7 +92,7 @@ async function top(context: Context, args: readonly string[], options: Options):
   }
 }
 
-async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UseQuery> {
+async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UsageQuery> {
   const { chosenIds } = await fetchMachinesForList(client, false, options);
   const units = names.flatMap((name) =>
     isPattern(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
@@ -105,7 +105,7 @@ async function queryOf(client: ApiClient, names: string[], options: Options): Pr
 }
 
 /** Rejects unknown names. Only names missing from the sample are looked up, as that needs etcd. */
-async function assertKnown(client: ApiClient, names: string[], round: UseBody): Promise<void> {
+async function assertKnown(client: ApiClient, names: string[], round: UsageBody): Promise<void> {
   const seen = round.machines.flatMap(({ units }) => units.map(({ unit }) => ({ name: unit })));
   const unseen = selectUnits(names, seen).missing;
   if (unseen.length === 0) return;
@@ -114,9 +114,9 @@ async function assertKnown(client: ApiClient, names: string[], round: UseBody): 
 }
 
 interface Rounds {
-  readonly first: UseBody;
-  readonly read: (signal: AbortSignal) => Promise<UseBody>;
-  readonly linesOf: (before: UseBody, after: UseBody) => readonly string[];
+  readonly first: UsageBody;
+  readonly read: (signal: AbortSignal) => Promise<UsageBody>;
+  readonly linesOf: (before: UsageBody, after: UsageBody) => readonly string[];
 }
 
 /** Redraws until aborted. Each pause is at least as long as the request, to limit the load. */

@@ -3,7 +3,7 @@ import { delimiter, join } from 'node:path';
 import type { Command } from 'commander';
 import {
   groupBy,
-  parseIfValid,
+  tryParseUnitFile,
   serializeUnitFile,
   templateOf,
   TextEncodingError,
@@ -121,7 +121,7 @@ async function confinementCheck(
   const units = isWhole ? new Set(sources.map(({ name }) => name)) : null;
   return (name, text) => {
     // A file with a syntax error is skipped here, because `verifyUnit` reports it.
-    const refusals = parseIfValid(text) ? confineUnit(name, text, limits, units).refusals : [];
+    const refusals = tryParseUnitFile(text) ? confineUnit(name, text, limits, units).refusals : [];
     return refusals.map(({ line, code, message }) => ({ line, severity: 'error', code, message }));
   };
 }
@@ -230,7 +230,7 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
 
 /** Parses another verified file for cross-unit checks. It is treated as if it were submitted. */
 function readKnownUnit(text: string | undefined): KnownUnit | null {
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   return file && { file, isWanted: true };
 }
 
