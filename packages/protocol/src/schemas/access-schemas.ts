@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { accessRoles } from '@muster/core';
 import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, strictObject, stringList, uint } from './schema.ts';
 
 const role = enumOf(accessRoles);
 const project = Type.Optional(projectName);
@@ -10,7 +10,7 @@ const time = uint({ maximum: 8e15, description: 'In ms since the epoch.' });
 const details = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What a machine and a server tell each other about etcd.',
 });
-const servers = Type.Array(Type.String(), { description: 'The URLs of the servers.' });
+const servers = stringList('The URLs of the servers.');
 
 export const tokenId = Type.String({
   pattern: '^[0-9a-f]{12}$',
@@ -29,7 +29,7 @@ export const joiningMachine = strictObject({
     pattern: '^[!-~]{1,253}$',
     fault: () => 'must be 1 to 253 visible ASCII characters',
   }),
-  address: nullable(Type.String(), { description: 'The IP address. A server needs one.' }),
+  address: nullableString('The IP address. A server needs one.'),
 });
 
 export const joinRequest = strictObject({

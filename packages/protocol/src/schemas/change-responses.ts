@@ -1,16 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { reason, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullableString, optionalString, optionalUint, stringList } from './schema.ts';
 
 export const failedChange = Type.Object(
   {
     name: Type.String({ description: 'The template, or the unit if it is no instance.' }),
     unit: Type.String({ description: 'The unit that has failed with the change.' }),
     reason,
-    next: nullable(Type.String(), {
-      description: 'The instance that gets its turn if `unit` is stopped. null: none does.',
-    }),
-    project: Type.Optional(Type.String({ description: 'The project of `unit`, if it has one.' })),
+    next: nullableString('The instance that gets its turn if `unit` is stopped. null: none does.'),
+    project: optionalString('The project of `unit`, if it has one.'),
   },
   { title: 'FailedChange' },
 );
@@ -24,11 +22,9 @@ export const retryResponse = Type.Object(
   {
     revision,
     result: enumOf(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
-    number: Type.Optional(uint({ description: 'For a project: its present revision.' })),
-    units: Type.Array(Type.String(), { description: 'The launched units of the change. Sorted.' }),
-    runAgain: Type.Array(Type.String(), {
-      description: 'Failed jobs with `Once=yes` that run again. Sorted.',
-    }),
+    number: optionalUint('For a project: its present revision.'),
+    units: stringList('The launched units of the change. Sorted.'),
+    runAgain: stringList('Failed jobs with `Once=yes` that run again. Sorted.'),
   },
   { title: 'Retry' },
 );

@@ -9,7 +9,15 @@ import {
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { absentMachine, brakeResponse } from './machine-responses.ts';
 import { move, plannedMove } from './move-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalString,
+  optionalUint,
+  stringList,
+  uint,
+} from './schema.ts';
 import { votes } from './server-responses.ts';
 
 export const versionResponse = Type.Object(
@@ -18,10 +26,8 @@ export const versionResponse = Type.Object(
     machine,
     hostname: Type.String(),
     role: Type.Optional(enumOf(accessRoles, { description: 'The role of the caller.' })),
-    project: Type.Optional(Type.String({ description: 'The project of a deployer.' })),
-    standing: Type.Optional(
-      Type.String({ description: 'The state of this musterd in one line for people.' }),
-    ),
+    project: optionalString('The project of a deployer.'),
+    standing: optionalString('The state of this musterd in one line for people.'),
   },
   { title: 'Version' },
 );
@@ -94,7 +100,7 @@ export const rebalanceStoppedResponse = Type.Object(
 export const rebalancePlanResponse = Type.Object(
   {
     revision,
-    obstacle: nullable(Type.String(), { description: 'Why no move can begin now. null: one can.' }),
+    obstacle: nullableString('Why no move can begin now. null: one can.'),
     moves: Type.Array(plannedMove, {
       description: 'In the order in which the leader would make them.',
     }),
@@ -110,15 +116,15 @@ export const clusterResponse = Type.Object(
     leader: nullable(
       Type.Object({
         machine,
-        hostname: Type.Optional(Type.String({ description: 'Absent: it is not known.' })),
-        apiUrl: nullable(Type.String(), { description: 'null: it has no TCP listener.' }),
+        hostname: optionalString('Absent: it is not known.'),
+        apiUrl: nullableString('null: it has no TCP listener.'),
       }),
       { description: 'The machine whose musterd places units. null: there is none.' },
     ),
     counts: Type.Object({
       machines: uint(),
       away: uint({ description: 'Machines whose musterd was stopped on purpose.' }),
-      closed: Type.Optional(uint({ description: 'Machines that are cordoned or drained.' })),
+      closed: optionalUint('Machines that are cordoned or drained.'),
       units: Type.Object(
         { inactive: uint(), loaded: uint(), launched: uint() },
         { description: `By desired state: ${desiredStates.join(', ')}.` },
@@ -127,10 +133,8 @@ export const clusterResponse = Type.Object(
       states: uint(),
       failed: uint({ description: 'Units that have failed on at least one machine.' }),
       flapping: uint({ description: 'Units that restart again and again on some machine.' }),
-      unhealthy: Type.Optional(
-        uint({ description: 'Units that fail their check on some machine. Absent: none.' }),
-      ),
-      routes: Type.Optional(uint({ description: 'The rows of `/v1/routes`. Absent: none.' })),
+      unhealthy: optionalUint('Units that fail their check on some machine. Absent: none.'),
+      routes: optionalUint('The rows of `/v1/routes`. Absent: none.'),
     }),
     policy: policyResponse,
     rebalance,
@@ -158,10 +162,8 @@ export const clusterResponse = Type.Object(
         description: 'Machines that cannot write names to their hosts file, if there are any.',
       }),
     ),
-    ignoredByOlder: Type.Optional(
-      Type.String({
-        description: 'Set if `olderMachines` would ignore credentials, `Sticky=` or `Once=`.',
-      }),
+    ignoredByOlder: optionalString(
+      'Set if `olderMachines` would ignore credentials, `Sticky=` or `Once=`.',
     ),
     olderMachines: Type.Optional(
       Type.Array(machine, {
@@ -180,11 +182,11 @@ const cause = Type.Object(
     key: Type.String({ description: 'Identifies the cause as long as it lasts. Do not parse it.' }),
     title: reason,
     why: Type.String({ description: 'For people. It can have several lines.' }),
-    remedy: Type.Optional(Type.String({ description: 'What a person can do about it.' })),
-    units: Type.Array(Type.String(), { description: 'The first 20 units that it concerns.' }),
+    remedy: optionalString('What a person can do about it.'),
+    units: stringList('The first 20 units that it concerns.'),
     unitCount: uint({ description: 'How many units it concerns.' }),
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
-    project: Type.Optional(Type.String({ description: 'The project whose rollout it stops.' })),
+    project: optionalString('The project whose rollout it stops.'),
     since: nullable(Type.Number(), { description: 'In ms since the epoch. null: not known.' }),
     example: Type.Optional(
       Type.Object(

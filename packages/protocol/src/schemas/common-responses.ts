@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { uint } from './schema.ts';
+import { optionalString, optionalUint, uint } from './schema.ts';
 
 /** Fields that several responses share. Later versions may add fields to any response. */
 
@@ -22,21 +22,16 @@ export const reason = Type.String({ description: 'One phrase for people.' });
 export const origin = Type.Object(
   {
     by: Type.String({ description: '`user@host` of the caller, or the name of a program.' }),
-    commit: Type.Optional(
-      Type.String({ description: 'The git commit that the unit file came from, if it is known.' }),
-    ),
-    at: Type.Optional(uint({ description: 'In ms since the epoch, if it was recorded.' })),
+    commit: optionalString('The git commit that the unit file came from, if it is known.'),
+    at: optionalUint('In ms since the epoch, if it was recorded.'),
   },
   { title: 'Origin', description: 'Who made the latest change.' },
 );
 
 /** The fields of a long list that has only changed rows. @param key - what identifies a row */
 export const incrementalListFields = (key: string) => ({
-  since: Type.Optional(
-    uint({
-      description:
-        'The list has only rows that have changed since this revision. Absent: it has all.',
-    }),
+  since: optionalUint(
+    'The list has only rows that have changed since this revision. Absent: it has all.',
   ),
   gone: Type.Optional(
     Type.Array(Type.String(), { description: `With \`since\`: ${key} of each removed row.` }),

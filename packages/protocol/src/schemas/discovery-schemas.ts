@@ -1,7 +1,15 @@
 import * as Type from '@sinclair/typebox';
 import { credentialNameProblem } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  optionalBoolean,
+  optionalString,
+  strictObject,
+  stringList,
+  uint,
+} from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */
@@ -20,15 +28,11 @@ export const namesResponse = Type.Object(
         unit,
         machine,
         isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
-        checkNote: Type.Optional(
-          Type.String({
-            description: 'For people: the copy is unhealthy, or waits for its check.',
-          }),
-        ),
+        checkNote: optionalString('For people: the copy is unhealthy, or waits for its check.'),
       }),
       { description: 'One row for each name and copy.' },
     ),
-    hosts: Type.Array(Type.String(), { description: 'The same as lines of hosts(5).' }),
+    hosts: stringList('The same as lines of hosts(5).'),
     silentSince,
   },
   { title: 'Names' },
@@ -36,7 +40,7 @@ export const namesResponse = Type.Object(
 
 export const prometheusTargetsResponse = Type.Array(
   Type.Object({
-    targets: Type.Array(Type.String(), { description: 'One `address:port`.' }),
+    targets: stringList('One `address:port`.'),
     labels: Type.Record(Type.String(), Type.String(), {
       description:
         '`__meta_muster_` and `name`, `unit`, `instance`, `machine`, `hostname`, `port` or `metadata_KEY`.',
@@ -95,7 +99,7 @@ export const credentialRequest = strictObject(
 );
 
 export const undoCredentialRequest = strictObject(
-  { force: Type.Optional(Type.Boolean({ description: 'Tries a rolled-back value again.' })) },
+  { force: optionalBoolean('Tries a rolled-back value again.') },
   { title: 'CredentialUndoRequest' },
 );
 
@@ -104,9 +108,7 @@ export const credentialWrittenResponse = Type.Object(
     revision,
     name: Type.String(),
     result: enumOf(['created', 'updated', 'unchanged', 'removed']),
-    warnings: Type.Optional(
-      Type.Array(Type.String(), { description: 'Units that cannot start with this value.' }),
-    ),
+    warnings: Type.Optional(stringList('Units that cannot start with this value.')),
   },
   { title: 'CredentialWritten' },
 );
@@ -150,7 +152,7 @@ export const credentialRestartsResponse = Type.Object(
       }),
       { description: 'The copies on machines that name the credential, by unit.' },
     ),
-    rollback: Type.Optional(Type.String({ description: 'Why the previous value is back.' })),
+    rollback: optionalString('Why the previous value is back.'),
     proxy: Type.Optional(proxyLoading),
     silentSince,
   },

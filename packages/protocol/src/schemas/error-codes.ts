@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { nullable, uint } from './schema.ts';
+import { nullable, optionalString, optionalUint, uint } from './schema.ts';
 
 /** The codes of errors, each with its HTTP status and its meaning. */
 export const errorCodes = {
@@ -79,12 +79,12 @@ export const errorResponse = Type.Object(
             message: Type.String({ description: 'A sentence that names the unit.' }),
             reason: Type.String({ description: 'The same without the unit and the line.' }),
             line: nullable(uint(), { description: 'Line of the unit file, from 1.' }),
-            rule: Type.Optional(Type.String({ description: 'The broken rule of confinement.' })),
+            rule: optionalString('The broken rule of confinement.'),
           }),
           { description: 'The units of the request that are refused.' },
         ),
       ),
-      oldest: Type.Optional(uint({ description: 'With `compacted`: continue after this.' })),
+      oldest: optionalUint('With `compacted`: continue after this.'),
     }),
   },
   { title: 'Error' },

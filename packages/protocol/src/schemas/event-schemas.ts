@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machineId } from './requests.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
 import { eventTypes } from './event.ts';
 
 const position = 'A revision, or the `id` of an event.';
@@ -18,9 +18,7 @@ export const eventsQuery = Type.Object({
       default: 'true',
     }),
   ),
-  unit: Type.Optional(
-    Type.Array(Type.String(), { description: 'Names or patterns, such as `web@*.service`.' }),
-  ),
+  unit: Type.Optional(stringList('Names or patterns, such as `web@*.service`.')),
   machine: Type.Optional(Type.Array(machineId, { description: 'Ids of machines.' })),
   type: Type.Optional(Type.Array(enumOf(eventTypes), { description: 'Types of events.' })),
 });
@@ -49,8 +47,8 @@ export const eventResponse = Type.Object(
     }),
     unit: nullable(Type.String()),
     machine: nullable(Type.String()),
-    by: nullable(Type.String(), { description: 'Who asked for the change, if it is known.' }),
-    reason: nullable(Type.String(), { description: 'One phrase, if there is a reason.' }),
+    by: nullableString('Who asked for the change, if it is known.'),
+    reason: nullableString('One phrase, if there is a reason.'),
     text: Type.String({ description: 'The whole event in one sentence.' }),
     details: Type.Object(
       {},

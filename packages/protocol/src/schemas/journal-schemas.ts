@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { journalQuery } from './queries.ts';
 import { machineId, unitName } from './requests.ts';
-import { nullable, uint } from './schema.ts';
+import { nullable, optionalString, uint } from './schema.ts';
 
 const { lines, follow, since, until, grep } = journalQuery.properties;
 
@@ -98,7 +98,7 @@ export const journalLine = Type.Union(
 );
 
 export const localJournalQuery = Type.Object({
-  units: Type.Optional(Type.String({ description: 'Names of units, separated by spaces.' })),
+  units: optionalString('Names of units, separated by spaces.'),
   cursor: Type.Optional(cursor),
   lines,
   follow,

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { maxProjectUnits } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
-import { nullable, strictObject, uint } from './schema.ts';
+import { nullable, optionalBoolean, strictObject, uint } from './schema.ts';
 
 const port = uint({ maximum: 65_535 });
 const texts = (maxItems: number, description: string) =>
@@ -30,11 +30,7 @@ export const limitsRequest = strictObject(
     hosts: Type.Optional(lists.hosts),
     machines: Type.Optional(lists.machines),
     denyAddresses: Type.Optional(lists.denyAddresses),
-    force: Type.Optional(
-      Type.Boolean({
-        description: 'Accepts `machines` that leave running units without a machine.',
-      }),
-    ),
+    force: optionalBoolean('Accepts `machines` that leave running units without a machine.'),
   },
   { description: 'A field that is left out stays as it is. New limits need the first three.' },
 );

@@ -7,14 +7,23 @@ import {
   silentSince,
 } from './common-responses.ts';
 import { task } from './move-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalBoolean,
+  optionalString,
+  optionalTrue,
+  stringList,
+  uint,
+} from './schema.ts';
 
 const resource = (description: string): Type.TNumber => Type.Number({ description, minimum: 0 });
 
 const cordon = nullable(
   Type.Object({
     origin,
-    reason: Type.Optional(Type.String({ description: 'The words of the operator.' })),
+    reason: optionalString('The words of the operator.'),
   }),
   { description: 'Set while the machine takes no new units.' },
 );
@@ -23,10 +32,10 @@ export const machineResponse = Type.Object(
   {
     id: machine,
     hostname: Type.String(),
-    address: nullable(Type.String(), { description: 'Its IP address. null if none was found.' }),
-    apiUrl: nullable(Type.String(), {
-      description: 'URL under which other daemons reach its API. null without a TCP listener.',
-    }),
+    address: nullableString('Its IP address. null if none was found.'),
+    apiUrl: nullableString(
+      'URL under which other daemons reach its API. null without a TCP listener.',
+    ),
     metadata: Type.Record(Type.String(), Type.String(), {
       description: 'From its configuration, with what operators have set on top.',
     }),
@@ -36,9 +45,7 @@ export const machineResponse = Type.Object(
         memoryBytes: resource('Memory.'),
         diskBytes: Type.Optional(resource('Size of the file system of the state directory.')),
         tasks: Type.Optional(resource('How many tasks all units may have (`machine.tasks`).')),
-        cpuList: Type.Optional(
-          Type.String({ description: "CPUs that are online, in the kernel's notation: `0-3,6`." }),
-        ),
+        cpuList: optionalString("CPUs that are online, in the kernel's notation: `0-3,6`."),
         reserved: Type.Optional(
           Type.Object(
             {
@@ -62,10 +69,8 @@ export const machineResponse = Type.Object(
       { description: 'What the units that are assigned to the machine take of its capacity.' },
     ),
     version: Type.String({ description: 'Version of its musterd.' }),
-    haproxy: Type.Optional(Type.String({ description: 'Version of its HAProxy, if it has one.' })),
-    podman: Type.Optional(
-      Type.String({ description: 'Version of its podman, if that has Quadlet.' }),
-    ),
+    haproxy: optionalString('Version of its HAProxy, if it has one.'),
+    podman: optionalString('Version of its podman, if that has Quadlet.'),
     bootId: Type.String({ description: 'Changes with each boot.' }),
     awaySince: nullable(Type.Number(), {
       description:
@@ -82,18 +87,14 @@ export const absentMachine = Type.Object(
   {
     id: machine,
     hostname: Type.Optional(
-      nullable(Type.String(), {
-        description: 'Only in `/v1/cluster`. null: this musterd does not know it.',
-      }),
+      nullableString('Only in `/v1/cluster`. null: this musterd does not know it.'),
     ),
     units: uint({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
     loss: nullable(
       Type.Object({
         isForgotten: Type.Boolean({ description: 'Everything stored about it is removed.' }),
-        hasShutDown: Type.Optional(
-          Type.Literal(true, { description: 'The machine itself reported its shutdown.' }),
-        ),
+        hasShutDown: optionalTrue('The machine itself reported its shutdown.'),
         origin,
       }),
       { description: 'Set when the machine counts as lost, so that the brake ignores it.' },
@@ -122,10 +123,8 @@ export const machineNamesResponse = Type.Object(
         state: enumOf(['present', 'absent', 'former'], {
           description: '`former`: it is absent, and has no records and no valid certificate.',
         }),
-        hostname: Type.Optional(Type.String({ description: 'Its latest known host name.' })),
-        names: Type.Array(Type.String(), {
-          description: 'Its host names and addresses, also earlier ones.',
-        }),
+        hostname: optionalString('Its latest known host name.'),
+        names: stringList('Its host names and addresses, also earlier ones.'),
       }),
       { description: 'Sorted by id.' },
     ),
@@ -139,12 +138,8 @@ export const cordonResponse = Type.Object(
     machine,
     isPresent: Type.Boolean({ description: 'false: this holds as soon as the machine is there.' }),
     cordon,
-    isRebootEnded: Type.Optional(
-      Type.Boolean({ description: 'Its reboot is called off, or it is not checked any more.' }),
-    ),
-    isDrainEnded: Type.Optional(
-      Type.Literal(true, { description: 'The machine was drained, which has ended now.' }),
-    ),
+    isRebootEnded: optionalBoolean('Its reboot is called off, or it is not checked any more.'),
+    isDrainEnded: optionalTrue('The machine was drained, which has ended now.'),
   },
   { title: 'CordonedMachine' },
 );
@@ -152,7 +147,7 @@ export const cordonResponse = Type.Object(
 export const brakeResponse = Type.Object(
   {
     isOn: Type.Boolean({ description: 'Units of absent machines are not placed elsewhere.' }),
-    reason: nullable(Type.String(), { description: 'One phrase. null: it was never on.' }),
+    reason: nullableString('One phrase. null: it was never on.'),
     since: nullable(Type.Number(), {
       description: 'In ms since the epoch. null: it was never on.',
     }),
@@ -188,7 +183,7 @@ export const machineForgottenResponse = Type.Object(
       description:
         '`pending`: the leader will remove it. `unknown`: nothing is stored about the machine.',
     }),
-    units: Type.Array(Type.String(), { description: 'Units that were assigned to it, by name.' }),
+    units: stringList('Units that were assigned to it, by name.'),
   },
   { title: 'ForgottenMachine' },
 );

@@ -34,11 +34,9 @@ export function patchMetadata(
   // A map, because an object would lose the key `__proto__`.
   const patched = new Map(Object.entries(settings?.metadata ?? {}));
   for (const [key, value] of patch) {
-    if (value === null && machine !== null && !Object.hasOwn(machine.metadata, key)) {
-      patched.delete(key);
-    } else {
-      patched.set(key, value);
-    }
+    const isUnconfigured = machine !== null && !Object.hasOwn(machine.metadata, key);
+    if (value === null && isUnconfigured) patched.delete(key);
+    else patched.set(key, value);
   }
   return Object.fromEntries(patched);
 }

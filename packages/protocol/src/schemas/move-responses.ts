@@ -1,7 +1,16 @@
 import * as Type from '@sinclair/typebox';
 import { drainDepartureTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalBoolean,
+  optionalString,
+  optionalTrue,
+  stringList,
+  uint,
+} from './schema.ts';
 
 /** The schemas for moves of units between machines, and for drains. */
 
@@ -11,13 +20,11 @@ const order = enumOf(moveOrders, {
 });
 
 const getGoodFile = Type.Optional(
-  Type.Array(Type.String(), {
-    description: 'Units whose change has failed, and that get their last good file if they move.',
-  }),
+  stringList('Units whose change has failed, and that get their last good file if they move.'),
 );
 
 const moveFields = {
-  units: Type.Array(Type.String(), { description: 'Units that move together. Sorted.' }),
+  units: stringList('Units that move together. Sorted.'),
   from: machine,
   to: machine,
   order,
@@ -27,14 +34,14 @@ const moveFields = {
 export const move = Type.Object(
   {
     ...moveFields,
-    failure: Type.Optional(Type.String({ description: 'Why the move is being given up.' })),
+    failure: optionalString('Why the move is being given up.'),
   },
   { title: 'Move' },
 );
 
 export const plannedMove = Type.Object({
   ...moveFields,
-  gain: Type.Optional(Type.String({ description: 'What the move improves, as one phrase.' })),
+  gain: optionalString('What the move improves, as one phrase.'),
 });
 
 export const movesResponse = Type.Object(
@@ -53,10 +60,8 @@ export const moveBegunResponse = Type.Object(
       description:
         '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
     }),
-    units: Type.Array(Type.String(), { description: 'The unit, and those that go with it.' }),
-    runAgain: Type.Optional(
-      Type.Array(Type.String(), { description: 'Finished jobs that the move runs again.' }),
-    ),
+    units: stringList('The unit, and those that go with it.'),
+    runAgain: Type.Optional(stringList('Finished jobs that the move runs again.')),
     getGoodFile,
   },
   { title: 'MoveBegun' },
@@ -89,11 +94,9 @@ export const drainResponse = Type.Object(
     since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
     moved: uint({ description: 'How many units have left the machine.' }),
     of: uint({ description: 'How many units have left it, or can still go.' }),
-    why: nullable(Type.String(), { description: 'What the drain waits for, as one phrase.' }),
+    why: nullableString('What the drain waits for, as one phrase.'),
     obstacle: Type.Optional(
-      nullable(Type.String(), {
-        description: 'Why a request would be refused now, or would have to wait before it begins.',
-      }),
+      nullableString('Why a request would be refused now, or would have to wait before it begins.'),
     ),
     units: Type.Array(
       Type.Object({
@@ -105,26 +108,15 @@ export const drainResponse = Type.Object(
         to: nullable(machine),
         order: nullable(order),
         reason: nullable(reason),
-        isLeftRunning: Type.Optional(
-          Type.Boolean({
-            description:
-              'It does not leave, is not global, and runs there. Absent from an older musterd.',
-          }),
+        isLeftRunning: optionalBoolean(
+          'It does not leave, is not global, and runs there. Absent from an older musterd.',
         ),
-        runsAgain: Type.Optional(
-          Type.Literal(true, {
-            description: 'A finished job without `Once=yes`: a move or a reboot runs it again.',
-          }),
+        runsAgain: optionalTrue(
+          'A finished job without `Once=yes`: a move or a reboot runs it again.',
         ),
-        takenOverBy: Type.Optional(
-          Type.String({
-            description: 'The machine that gets a finished job if this one shuts down.',
-          }),
-        ),
-        rebootRefusal: Type.Optional(
-          Type.String({
-            description: 'Why a unit that stays may not go down with the machine now.',
-          }),
+        takenOverBy: optionalString('The machine that gets a finished job if this one shuts down.'),
+        rebootRefusal: optionalString(
+          'Why a unit that stays may not go down with the machine now.',
         ),
       }),
       { description: 'Units that have not left the machine, by name.' },

@@ -1,13 +1,13 @@
 import * as Type from '@sinclair/typebox';
 import { maxNotifyAfterMs, notifyFormats } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, optionalString, strictObject, uint } from './schema.ts';
 
 export const notifyRequest = strictObject(
   {
-    webhook: Type.Optional(Type.String({ description: 'A URL. It replaces `unit`.' })),
-    unit: Type.Optional(Type.String({ description: 'A loaded service. It replaces `webhook`.' })),
-    heartbeat: Type.Optional(nullable(Type.String(), { description: 'A URL. null removes it.' })),
+    webhook: optionalString('A URL. It replaces `unit`.'),
+    unit: optionalString('A loaded service. It replaces `webhook`.'),
+    heartbeat: Type.Optional(nullableString('A URL. null removes it.')),
     format: Type.Optional(enumOf(notifyFormats)),
     afterMs: Type.Optional(uint({ maximum: maxNotifyAfterMs })),
   },
@@ -39,7 +39,7 @@ export const notifyTestResponse = Type.Object({
   calls: Type.Array(
     Type.Object({
       target: enumOf(['webhook', 'unit', 'heartbeat']),
-      failure: nullable(Type.String(), { description: 'null: the call has succeeded.' }),
+      failure: nullableString('null: the call has succeeded.'),
     }),
   ),
 });

@@ -2,7 +2,19 @@ import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
-import { enumOf, nullable, requestList, strictObject, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalBoolean,
+  optionalString,
+  optionalTrue,
+  optionalUint,
+  requestList,
+  strictObject,
+  stringList,
+  uint,
+} from './schema.ts';
 
 /** The schemas for projects, which are directories of unit files that are applied as a whole. */
 
@@ -12,15 +24,11 @@ export const projectName = Type.String({
   fault: () => 'must be 1 to 63 of the characters a-z, 0-9 and -',
 });
 
-const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
-
 const wantedUnit = strictObject({
   name: unitName,
-  file: Type.Optional(
-    Type.String({ description: 'Without it, an instance has the file of its template.' }),
-  ),
+  file: optionalString('Without it, an instance has the file of its template.'),
   desiredState: enumOf(desiredStates),
-  isCounted: flag('For a template: `units` has all the instances that it should have.'),
+  isCounted: optionalBoolean('For a template: `units` has all the instances that it should have.'),
 });
 
 export const projectRequest = strictObject(
@@ -32,13 +40,10 @@ export const projectRequest = strictObject(
         emptyFault: () => 'must have at least one unit',
       }),
     ),
-    undo: Type.Optional(
-      uint({
-        description:
-          'Brings back the units of this revision. 0: of the last completed one before the present.',
-      }),
+    undo: optionalUint(
+      'Brings back the units of this revision. 0: of the last completed one before the present.',
     ),
-    destroy: flag('Destroys all units of the project, and its history.'),
+    destroy: optionalBoolean('Destroys all units of the project, and its history.'),
     commit: Type.Optional(
       strictObject({
         id: Type.String({
@@ -49,18 +54,12 @@ export const projectRequest = strictObject(
       }),
     ),
     bringsFiles,
-    prune: flag('Destroys units of the project that are not among `units`.'),
-    most: Type.Optional(
-      uint({
-        description: 'How many `prune` may destroy. Default: half of the project, or 2.',
-      }),
-    ),
-    adopt: flag('Takes over units that belong to no project, or to another one.'),
-    reset: flag('Also undoes what was changed by hand.'),
-    force: flag('Accepts options of `[X-Fleet]` that look misspelt.'),
-    base: Type.Optional(
-      uint({ description: 'Refuses unless the project is at this revision. 0: it is new.' }),
-    ),
+    prune: optionalBoolean('Destroys units of the project that are not among `units`.'),
+    most: optionalUint('How many `prune` may destroy. Default: half of the project, or 2.'),
+    adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
+    reset: optionalBoolean('Also undoes what was changed by hand.'),
+    force: optionalBoolean('Accepts options of `[X-Fleet]` that look misspelt.'),
+    base: optionalUint('Refuses unless the project is at this revision. 0: it is new.'),
     sync: Type.Optional(
       strictObject(
         {
@@ -70,7 +69,7 @@ export const projectRequest = strictObject(
         { description: 'Stores `hash` as `synced`. Refuses unless that is `before` so far.' },
       ),
     ),
-    plan: Type.Optional(Type.String({ description: 'Refuses unless the plan has this id.' })),
+    plan: optionalString('Refuses unless the plan has this id.'),
   },
   { title: 'ProjectRequest', description: 'Has exactly one of `units`, `undo` and `destroy`.' },
 );
@@ -78,7 +77,7 @@ export const projectRequest = strictObject(
 const source = {
   number: uint({ description: 'The revision of the project, from 1.' }),
   origin,
-  subject: nullable(Type.String(), { description: "The first line of the commit's message." }),
+  subject: nullableString("The first line of the commit's message."),
   restores: nullable(uint(), {
     description: 'For an undo: the revision that it brings back.',
   }),
@@ -111,17 +110,10 @@ const unitChange = Type.Object(
       ),
     ),
     isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
-    hasHeir: Type.Optional(
-      Type.Literal(true, { description: 'Another unit waits to take over its data.' }),
-    ),
-    lacksCheck: Type.Optional(
-      Type.Literal(true, { description: 'It has a name and is restarted, but has no `Check=`.' }),
-    ),
+    hasHeir: optionalTrue('Another unit waits to take over its data.'),
+    lacksCheck: optionalTrue('It has a name and is restarted, but has no `Check=`.'),
     inheritsFrom: Type.Optional(
-      Type.Array(Type.String(), {
-        description:
-          'The units whose data and home it takes over. It starts after they have ended.',
-      }),
+      stringList('The units whose data and home it takes over. It starts after they have ended.'),
     ),
     options: Type.Array(
       Type.Object({
@@ -133,14 +125,13 @@ const unitChange = Type.Object(
       }),
       { description: 'For an update: how the new file differs from the one that machines have.' },
     ),
-    byHand: nullable(Type.String(), {
-      description:
-        'What was done by hand, such as `stopped by root@node-1`. It is lost, unless the action is `keep`.',
-    }),
+    byHand: nullableString(
+      'What was done by hand, such as `stopped by root@node-1`. It is lost, unless the action is `keep`.',
+    ),
     placement: nullable(Type.Object({ machines: Type.Array(machine), reason }), {
       description: 'Where it would go; no machines: none can take it. null: it does not move.',
     }),
-    warnings: Type.Array(Type.String(), { description: 'One sentence each.' }),
+    warnings: stringList('One sentence each.'),
   },
   { title: 'UnitChange' },
 );
@@ -153,16 +144,8 @@ export const projectPlanResponse = Type.Object(
     base: uint({ description: 'The present revision of the project. 0: it is new.' }),
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
-    isHeld: Type.Optional(
-      Type.Literal(true, {
-        description: 'This undo or destroy would take effect when the restore is accepted.',
-      }),
-    ),
-    wasUndone: Type.Optional(
-      Type.Literal(true, {
-        description: 'An undo has come since a revision last had these units.',
-      }),
-    ),
+    isHeld: optionalTrue('This undo or destroy would take effect when the restore is accepted.'),
+    wasUndone: optionalTrue('An undo has come since a revision last had these units.'),
     changes: Type.Array(unitChange, { description: 'Sorted. Units that stay are left out.' }),
     others: Type.Array(
       Type.Object({
@@ -173,9 +156,7 @@ export const projectPlanResponse = Type.Object(
       }),
       { description: 'Other units that the scheduler would move because of the changes.' },
     ),
-    refusals: Type.Array(Type.String(), {
-      description: 'Why an apply would be refused, one sentence each.',
-    }),
+    refusals: stringList('Why an apply would be refused, one sentence each.'),
   },
   { title: 'ProjectPlan' },
 );
@@ -192,19 +173,17 @@ export const projectAppliedResponse = Type.Object(
 
 const rollout = {
   project: projectName,
-  synced: Type.Optional(
-    nullable(Type.String(), { description: 'Identifies the units that a sync brought last.' }),
-  ),
+  synced: Type.Optional(nullableString('Identifies the units that a sync brought last.')),
   ...source,
   state: enumOf(['rolling', 'stuck', 'done'], {
     description: '`stuck`: something is left to do, and nothing is under way.',
   }),
-  why: nullable(Type.String(), { description: 'What it waits for, as one phrase.' }),
+  why: nullableString('What it waits for, as one phrase.'),
   stuckAt: Type.Optional(
     Type.Object(
       {
         code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
-        unit: nullable(Type.String(), { description: 'The unit whose `state` the code is.' }),
+        unit: nullableString('The unit whose `state` the code is.'),
       },
       { description: 'Only if it is stuck: `why` for programs.' },
     ),
@@ -222,18 +201,13 @@ export const projectsResponse = Type.Object(
 const failure = Type.Object(
   {
     machine,
-    invocationId: nullable(Type.String(), {
-      description: 'The failed run, for `invocation` of the journal. null: it is not known.',
-    }),
-    code: Type.Optional(
-      Type.String({
-        description:
-          'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
-      }),
+    invocationId: nullableString(
+      'The failed run, for `invocation` of the journal. null: it is not known.',
     ),
-    isStored: Type.Optional(
-      Type.Literal(true, { description: 'It holds the change back until that is tried again.' }),
+    code: optionalString(
+      'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
     ),
+    isStored: optionalTrue('It holds the change back until that is tried again.'),
     rollback: Type.Optional(
       Type.Object(
         {
@@ -265,10 +239,8 @@ export const rolloutResponse = Type.Object(
         machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
         reason: nullable(reason),
         failure: Type.Optional(failure),
-        hasLastGoodFile: Type.Optional(
-          Type.Literal(true, {
-            description: 'The change has failed, and the unit runs the file from before.',
-          }),
+        hasLastGoodFile: optionalTrue(
+          'The change has failed, and the unit runs the file from before.',
         ),
       }),
       { description: 'The units that this rollout changes. Sorted.' },

@@ -1,17 +1,26 @@
 import * as Type from '@sinclair/typebox';
 import { quoted } from './quoted.ts';
 import { machineId } from './requests.ts';
-import { enumOf, uint } from './schema.ts';
+import { enumOf, optionalString, optionalUint } from './schema.ts';
 
 /** The parameters that follow the `?` of a URL. All of them are optional. */
 
 const printable = /^[^\p{Cc}]{1,512}$/u;
 Type.FormatRegistry.Set('search-text', (text) => printable.test(text));
 
-const timeOptions = {
-  pattern: '^[\\w:+.@ /-]{1,64}$',
-  fault: (value: unknown) => `${quoted(value)} is not a time as journalctl(1) takes it`,
-};
+const journalTime = Type.Optional(
+  Type.String({
+    description: 'A time as journalctl(1) takes it.',
+    pattern: '^[\\w:+.@ /-]{1,64}$',
+    fault: (value: unknown) => `${quoted(value)} is not a time as journalctl(1) takes it`,
+  }),
+);
+
+/** A parameter that is `true` or `false`, and false if it is absent. */
+function switchParameter(description: string) {
+  const fault = (value: unknown) => `must be true or false, not ${quoted(value)}`;
+  return Type.Optional(enumOf(['true', 'false'], { description, default: 'false', fault }));
+}
 
 export const journalQuery = Type.Object({
   lines: Type.Optional(
@@ -22,13 +31,7 @@ export const journalQuery = Type.Object({
       fault: (value: unknown) => `must be a number or "all", not ${quoted(value)}`,
     }),
   ),
-  follow: Type.Optional(
-    enumOf(['true', 'false'], {
-      description: '`true`: the answer goes on with new lines.',
-      default: 'false',
-      fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
-    }),
-  ),
+  follow: switchParameter('`true`: the answer goes on with new lines.'),
   output: Type.Optional(
     Type.String({
       description: 'An output format of journalctl(1).',
@@ -37,9 +40,7 @@ export const journalQuery = Type.Object({
       fault: (value: unknown) => `${quoted(value)} is not an output format of journalctl(1)`,
     }),
   ),
-  until: Type.Optional(
-    Type.String({ description: 'A time as journalctl(1) takes it.', ...timeOptions }),
-  ),
+  until: journalTime,
   invocation: Type.Optional(
     Type.String({
       description:
@@ -55,9 +56,7 @@ export const journalQuery = Type.Object({
       fault: () => 'must be 1 to 512 printable characters',
     }),
   ),
-  since: Type.Optional(
-    Type.String({ description: 'A time as journalctl(1) takes it.', ...timeOptions }),
-  ),
+  since: journalTime,
 });
 
 /** `machine` is required if the unit is on several machines. */
@@ -67,46 +66,27 @@ export const inspectQuery = Type.Object({
 
 /** The query parameters of `GET /v1/machines/{id}/drain`. */
 export const drainQuery = Type.Object({
-  force: Type.Optional(
-    enumOf(['true', 'false'], {
-      description: '`true`: what a forced drain would do.',
-      default: 'false',
-      fault: (value: unknown) => `must be true or false, not ${quoted(value)}`,
-    }),
-  ),
+  force: switchParameter('`true`: what a forced drain would do.'),
 });
 
 /** The query parameters of `GET /v1/machines/{id}/reboot`. */
 export const rebootQuery = Type.Object({
   ...drainQuery.properties,
-  with: Type.Optional(
-    Type.String({
-      description: 'Ids of machines that would be rebooted too, separated by commas.',
-    }),
-  ),
+  with: optionalString('Ids of machines that would be rebooted too, separated by commas.'),
 });
 
 export const listQuery = Type.Object({
-  afterRevision: Type.Optional(
-    uint({
-      description:
-        'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
-    }),
+  afterRevision: optionalUint(
+    'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
   ),
-  newerThan: Type.Optional(
-    uint({
-      description:
-        'The answer comes when the store has changed since this revision, or after 20 seconds.',
-    }),
+  newerThan: optionalUint(
+    'The answer comes when the store has changed since this revision, or after 20 seconds.',
   ),
 });
 
 export const longListQuery = Type.Object({
   ...listQuery.properties,
-  since: Type.Optional(
-    uint({
-      description:
-        'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
-    }),
+  since: optionalUint(
+    'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
   ),
 });

@@ -3,7 +3,15 @@ import { checkUnitName, desiredStates } from '@muster/core';
 import { policyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
-import { enumOf, nullable, requestList, strictObject, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  optionalBoolean,
+  optionalString,
+  requestList,
+  strictObject,
+  uint,
+} from './schema.ts';
 
 /** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
 
@@ -29,11 +37,8 @@ const machineIds = requestList(machineId, {
 });
 
 const unitFields = {
-  file: Type.Optional(
-    Type.String({
-      description:
-        'Text of the unit file. Without it the stored file stays, and a new instance gets the file of its template.',
-    }),
+  file: optionalString(
+    'Text of the unit file. Without it the stored file stays, and a new instance gets the file of its template.',
   ),
   desiredState: Type.Optional(
     enumOf(desiredStates, {
@@ -49,29 +54,17 @@ const unitFields = {
         Array.isArray(value) ? 'must be an object' : 'must be true, false or {"machines": [id, …]}',
     }),
   ),
-  startFailed: Type.Optional(
-    Type.Boolean({
-      description:
-        'Only with `launched`: starts the unit again on machines where it failed or was stopped. A oneshot that has done its work is left alone.',
-    }),
+  startFailed: optionalBoolean(
+    'Only with `launched`: starts the unit again on machines where it failed or was stopped. A oneshot that has done its work is left alone.',
   ),
-  stop: Type.Optional(
-    Type.Boolean({
-      description:
-        'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
-    }),
+  stop: optionalBoolean(
+    'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
   ),
-  replace: Type.Optional(
-    Type.Boolean({
-      description:
-        'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
-    }),
+  replace: optionalBoolean(
+    'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
   ),
-  rolling: Type.Optional(
-    Type.Boolean({
-      description:
-        'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
-    }),
+  rolling: optionalBoolean(
+    'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
   ),
 };
 
@@ -96,8 +89,8 @@ export const namedUnitRequest = strictObject(
   { title: 'NamedUnitRequest', description: 'The desired state of the unit in the path.' },
 );
 
-export const bringsFiles = Type.Optional(
-  Type.Boolean({ description: 'Has no effect. A musterd that does not know files refuses it.' }),
+export const bringsFiles = optionalBoolean(
+  'Has no effect. A musterd that does not know files refuses it.',
 );
 
 export const unitsRequest = strictObject(
@@ -180,10 +173,8 @@ export const cordonRequest = strictObject(
 
 export const drainRequest = strictObject(
   {
-    force: Type.Optional(
-      Type.Boolean({
-        description: 'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
-      }),
+    force: optionalBoolean(
+      'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
     ),
   },
   { title: 'DrainRequest' },
@@ -192,9 +183,7 @@ export const drainRequest = strictObject(
 export const moveRequest = strictObject(
   {
     machine: machineId,
-    leaveData: Type.Optional(
-      Type.Boolean({ description: 'Also move units with `Sticky=yes`. Their data stay behind.' }),
-    ),
+    leaveData: optionalBoolean('Also move units with `Sticky=yes`. Their data stay behind.'),
   },
   { title: 'MoveRequest' },
 );

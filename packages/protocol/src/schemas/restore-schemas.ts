@@ -2,10 +2,15 @@ import * as Type from '@sinclair/typebox';
 import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
 import { machine, revision, silentSince } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
-import { enumOf, nullable, strictObject } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalTrue,
+  strictObject,
+  stringList,
+} from './schema.ts';
 
-const mark = (description: string) => Type.Optional(Type.Literal(true, { description }));
-const names = (description: string) => Type.Array(Type.String(), { description });
 const time = Type.Number({ description: 'In ms since the epoch.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
 
@@ -22,10 +27,14 @@ const copy = Type.Object({
       { description: 'What the machine keeps. Absent: it keeps no copy.' },
     ),
   ),
-  isDown: mark('The kept copy does not run.'),
-  isReleased: mark('The copy is released, so the records of the cluster win.'),
-  mayRunAgain: mark('A job with `Once=yes`. If it has run since the backup, it runs twice.'),
-  mayHaveOldData: mark('A sticky unit. If it has moved since the backup, it starts with old data.'),
+  isDown: optionalTrue('The kept copy does not run.'),
+  isReleased: optionalTrue('The copy is released, so the records of the cluster win.'),
+  mayRunAgain: optionalTrue(
+    'A job with `Once=yes`. If it has run since the backup, it runs twice.',
+  ),
+  mayHaveOldData: optionalTrue(
+    'A sticky unit. If it has moved since the backup, it starts with old data.',
+  ),
 });
 
 export const restoreResponse = Type.Object(
@@ -45,15 +54,17 @@ export const restoreResponse = Type.Object(
     copies: Type.Array(copy, {
       description: 'During the hold: what its end will do. Later: the kept copies. Sorted by unit.',
     }),
-    missing: names('During the hold: the machines that are not back.'),
-    cordoned: names('During the hold: the machines that the backup has cordoned or draining.'),
-    rollouts: names('During the hold: the projects whose rollout will go on.'),
+    missing: stringList('During the hold: the machines that are not back.'),
+    cordoned: stringList('During the hold: the machines that the backup has cordoned or draining.'),
+    rollouts: stringList('During the hold: the projects whose rollout will go on.'),
     undone: Type.Optional(
-      names('During the hold: the projects that were undone or destroyed in it.'),
+      stringList('During the hold: the projects that were undone or destroyed in it.'),
     ),
-    rolling: Type.Optional(names('During the hold: the units that a rolling change will restart.')),
+    rolling: Type.Optional(
+      stringList('During the hold: the units that a rolling change will restart.'),
+    ),
     hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine id.' }),
-    refusal: nullable(Type.String(), { description: 'Why the restore cannot be accepted now.' }),
+    refusal: nullableString('Why the restore cannot be accepted now.'),
     silentSince,
   },
   { title: 'Restore' },

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, optionalString, stringList, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 const time = Type.Number({ description: 'In ms since the epoch.' });
@@ -11,19 +11,15 @@ const certificate = Type.Object(
     state: enumOf(certificateStates, {
       description: '`expiring`: less than a sixth of its lifetime is left.',
     }),
-    credential: nullable(Type.String(), { description: 'The credential that holds it.' }),
-    source: nullable(Type.String(), {
-      description: '`own`, `internal`, or the URL of an ACME directory.',
-    }),
+    credential: nullableString('The credential that holds it.'),
+    source: nullableString('`own`, `internal`, or the URL of an ACME directory.'),
     notAfter: nullable(time),
     order: nullable(
       Type.Object({ attempts: uint(), nextAt: time, problem: nullable(Type.String()) }),
       { description: 'The attempts since the last certificate was stored. null: there are none.' },
     ),
     summary: Type.String({ description: 'For people: `acme, 89 days left`.' }),
-    note: nullable(Type.String(), {
-      description: 'For people: why it is missing, or is not renewed.',
-    }),
+    note: nullableString('For people: why it is missing, or is not renewed.'),
   },
   { title: 'RouteCertificate' },
 );
@@ -34,8 +30,8 @@ const route = Type.Object(
     host: Type.String(),
     path: Type.String(),
     isPlain: Type.Boolean({ description: 'It has `http://`.' }),
-    project: nullable(Type.String(), { description: 'The project that owns the host.' }),
-    units: Type.Array(Type.String(), { description: 'A template stands for its instances.' }),
+    project: nullableString('The project that owns the host.'),
+    units: stringList('A template stands for its instances.'),
     up: uint({ description: 'Copies that are up.' }),
     wanted: uint({ description: 'All copies, and launched units that have none yet.' }),
     copies: Type.Array(
@@ -60,7 +56,7 @@ const proxy = Type.Object(
   {
     machine,
     state: enumOf(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
-    problem: nullable(Type.String(), { description: 'Why musterd cannot keep it current.' }),
+    problem: nullableString('Why musterd cannot keep it current.'),
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
       description: 'Credentials whose present values HAProxy has refused.',
     }),
@@ -69,7 +65,7 @@ const proxy = Type.Object(
         description: 'Copies that are up, and to which its machine cannot connect.',
       }),
     ),
-    notes: Type.Array(Type.String(), { description: 'For people: why it is not up or current.' }),
+    notes: stringList('For people: why it is not up or current.'),
   },
   { title: 'Proxy' },
 );
@@ -78,12 +74,10 @@ export const routesResponse = Type.Object(
   {
     revision,
     routes: Type.Array(route, { description: 'Sorted by host and path.' }),
-    proxyUnit: nullable(Type.String(), { description: 'The unit with `Proxy=`.' }),
-    certificates: Type.Optional(
-      Type.String({ description: 'Its `Certificates=`. Absent: there is no such unit.' }),
-    ),
+    proxyUnit: nullableString('The unit with `Proxy=`.'),
+    certificates: optionalString('Its `Certificates=`. Absent: there is no such unit.'),
     proxies: Type.Array(proxy, { description: 'One for each entry machine.' }),
-    note: nullable(Type.String(), { description: 'For people: why there is no entry machine.' }),
+    note: nullableString('For people: why there is no entry machine.'),
     silentSince,
   },
   { title: 'Routes' },

@@ -61,6 +61,16 @@ export function nullable<S extends Type.TSchema>(
   return Type.Union([schema, Type.Null()], options);
 }
 
+// Short forms for frequent fields whose only option is their description.
+export const optionalString = (description: string) => Type.Optional(Type.String({ description }));
+export const optionalBoolean = (description: string) =>
+  Type.Optional(Type.Boolean({ description }));
+export const optionalTrue = (description: string) =>
+  Type.Optional(Type.Literal(true, { description }));
+export const optionalUint = (description: string) => Type.Optional(uint({ description }));
+export const nullableString = (description: string) => nullable(Type.String(), { description });
+export const stringList = (description: string) => Type.Array(Type.String(), { description });
+
 /** The body of a request, or a part of it. Unknown keys are refused, because they are mistakes. */
 export function strictObject<Fields extends Type.TProperties>(
   fields: Fields,

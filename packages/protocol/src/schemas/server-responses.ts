@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { serverBusyReasons, strayMachineReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, optionalTrue, uint } from './schema.ts';
 
 const time = (description: string) =>
   nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
@@ -39,7 +39,7 @@ const report = Type.Object(
         {
           work: enumOf(['restart', 'defragment']),
           problem: Type.Optional(reason),
-          isForAlarm: Type.Optional(Type.Literal(true, { description: 'It frees a full etcd.' })),
+          isForAlarm: optionalTrue('It frees a full etcd.'),
         },
         { description: 'The maintenance that its member needs.' },
       ),
@@ -60,7 +60,7 @@ const server = Type.Object(
     address: Type.String(),
     member: nullable(
       Type.Object({
-        id: nullable(Type.String(), { description: 'As etcdctl writes it. null: not known.' }),
+        id: nullableString('As etcdctl writes it. null: not known.'),
         isLearner: Type.Boolean({ description: 'It has a copy of the data, but no vote.' }),
         answers: Type.Boolean(),
         hasLeader: Type.Boolean(),

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { restoreNoticeOutcomes } from '@muster/core/recovery';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import { enumOf, nullable, strictObject, stringList, uint } from './schema.ts';
 
 export const signedNotice = strictObject(
   {
@@ -18,7 +18,7 @@ export const storeReportResponse = Type.Object({
   notice: nullable(signedNotice),
   revision: uint({ description: 'The highest one that the machine has acted on.' }),
   isStoreWorking: Type.Boolean(),
-  servers: Type.Array(Type.String(), { description: 'The IP addresses that it uses.' }),
+  servers: stringList('The IP addresses that it uses.'),
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() })),
   health: nullable(Type.Object({}, { additionalProperties: true })),
   data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {

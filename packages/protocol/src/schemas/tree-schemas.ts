@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The digest that identifies a tree of `Files=`. */
@@ -17,9 +17,7 @@ const treeFields = {
   files: uint(),
   isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
   needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
-  downloads: Type.Array(Type.String(), {
-    description: 'For each URL that gave it, a hash of the checksum and the options.',
-  }),
+  downloads: stringList('For each URL that gave it, a hash of the checksum and the options.'),
 };
 
 export const treesResponse = Type.Object(
@@ -56,7 +54,7 @@ export const treeResponse = Type.Object(
     holders: Type.Array(
       Type.Object({
         machine,
-        apiUrl: nullable(Type.String(), { description: 'null: it has no TCP address.' }),
+        apiUrl: nullableString('null: it has no TCP address.'),
         isKeeper: Type.Boolean(),
       }),
       { description: 'The present machines that have it, keepers first.' },

@@ -17,14 +17,22 @@ import {
   revision,
   silentSince,
 } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalBoolean,
+  optionalString,
+  optionalTrue,
+  optionalUint,
+  stringList,
+  uint,
+} from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
 const desiredState = enumOf(desiredStates, { description: 'What users asked for.' });
-const project = Type.Optional(
-  Type.String({ description: 'The project that the unit belongs to, if there is one.' }),
-);
+const project = optionalString('The project that the unit belongs to, if there is one.');
 const role = enumOf(assignmentRoles, {
   description:
     '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
@@ -39,7 +47,7 @@ const failures = Type.Object(
     isExhausted: Type.Boolean({
       description: 'The unit is not moved any more, until somebody changes or starts it.',
     }),
-    machines: Type.Array(Type.String(), { description: 'Where it failed. The latest is last.' }),
+    machines: stringList('Where it failed. The latest is last.'),
   },
   { title: 'Failures', description: 'Moves of a unit with `Reschedule=on-failure`.' },
 );
@@ -54,7 +62,7 @@ export const unitResponse = Type.Object(
         "As fleet has it: `inactive` until a machine has carried out the latest request, then that request's state.",
     }),
     isGlobal: Type.Boolean({ description: 'It runs on all suitable machines (`Global=`).' }),
-    description: nullable(Type.String(), { description: '`Description=` of the unit file.' }),
+    description: nullableString('`Description=` of the unit file.'),
     machines: Type.Array(Type.Object({ machine, role }), { description: 'Sorted by machine.' }),
     restarts: uint({
       description: 'Grows with each request to restart or stop it on all machines.',
@@ -67,9 +75,7 @@ export const unitResponse = Type.Object(
       Type.Array(machine, { description: 'The machines that keep a copy since a restore.' }),
     ),
     project,
-    home: Type.Optional(
-      Type.String({ description: 'Only in the list: the machine with the data of a sticky unit.' }),
-    ),
+    home: optionalString('Only in the list: the machine with the data of a sticky unit.'),
     origin,
     revision: uint({ description: 'Changes with each change of the unit.' }),
   },
@@ -89,11 +95,7 @@ export const unitsResponse = Type.Object(
 const exitFields = {
   code: enumOf(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
   status: uint({ description: 'The exit status, or the number of the signal.' }),
-  option: Type.Optional(
-    Type.String({
-      description: '`ExecStartPre` or `ExecStartPost`, if the process is not the main one.',
-    }),
-  ),
+  option: optionalString('`ExecStartPre` or `ExecStartPost`, if the process is not the main one.'),
 };
 
 const check = Type.Object(
@@ -102,12 +104,8 @@ const check = Type.Object(
       description: '`pending`: this run has not passed yet, and `CheckStartSec=` is not over.',
     }),
     hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
-    isOutdated: Type.Optional(
-      Type.Literal(true, { description: 'The check has changed, and has no new result yet.' }),
-    ),
-    isAdvisory: Type.Optional(
-      Type.Literal(true, { description: 'It comes from `HealthCmd=` alone, and is only shown.' }),
-    ),
+    isOutdated: optionalTrue('The check has changed, and has no new result yet.'),
+    isAdvisory: optionalTrue('It comes from `HealthCmd=` alone, and is only shown.'),
     fault: Type.Optional(
       Type.Object(
         {
@@ -127,7 +125,7 @@ const check = Type.Object(
 
 const crash = Type.Object(
   {
-    invocationId: nullable(Type.String(), { description: 'Identifies the run in the journal.' }),
+    invocationId: nullableString('Identifies the run in the journal.'),
     result: Type.String({ description: "systemd's `Result` of that run." }),
     exit: Type.Optional(Type.Object(exitFields)),
     ranMs: uint({ description: 'The time from its start to its end.' }),
@@ -152,10 +150,9 @@ export const stateResponse = Type.Object(
     loadState: Type.String({ description: '`LoadState` of org.freedesktop.systemd1(5).' }),
     activeState: Type.String({ description: '`ActiveState` of org.freedesktop.systemd1(5).' }),
     subState: Type.String({ description: '`SubState` of org.freedesktop.systemd1(5).' }),
-    result: nullable(Type.String(), {
-      description:
-        "How the last run ended: systemd's `Result`, or the result of its start job. `start-limit-hit` also where systemd gave up and shows the result of the last run.",
-    }),
+    result: nullableString(
+      "How the last run ended: systemd's `Result`, or the result of its start job. `start-limit-hit` also where systemd gave up and shows the result of the last run.",
+    ),
     exit: nullable(
       Type.Object({
         ...exitFields,
@@ -169,14 +166,14 @@ export const stateResponse = Type.Object(
     }),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
-    port: Type.Optional(uint({ description: 'The port that the copy has for `Ports=auto`.' })),
+    port: optionalUint('The port that the copy has for `Ports=auto`.'),
     kept: Type.Optional(
       Type.Object(
         { desiredState: enumOf(['loaded', 'launched'], { description: 'Its last order.' }) },
         { description: 'The copy is from before a restore, and muster leaves it alone.' },
       ),
     ),
-    pulling: Type.Optional(Type.String({ description: 'The image that the unit waits for.' })),
+    pulling: optionalString('The image that the unit waits for.'),
     fetching: Type.Optional(
       Type.Object(
         {
@@ -187,9 +184,7 @@ export const stateResponse = Type.Object(
         { description: 'The files that the unit waits for.' },
       ),
     ),
-    problem: nullable(Type.String(), {
-      description: 'Why muster could not carry out the assignment. null: it could.',
-    }),
+    problem: nullableString('Why muster could not carry out the assignment. null: it could.'),
     problemDetails: Type.Optional(
       Type.Object(
         {
@@ -199,18 +194,14 @@ export const stateResponse = Type.Object(
               description: 'Later versions may add codes.',
             },
           ),
-          credential: Type.Optional(
-            Type.String({
-              description: 'With `credential-not-set`: the one that the unit waits for.',
-            }),
-          ),
+          credential: optionalString('With `credential-not-set`: the one that the unit waits for.'),
         },
         { description: '`problem` for programs. Absent if the problem has no code.' },
       ),
     ),
-    failure: nullable(Type.String(), {
-      description: 'Everything that is wrong, in one phrase for people. null: nothing is.',
-    }),
+    failure: nullableString(
+      'Everything that is wrong, in one phrase for people. null: nothing is.',
+    ),
     since: Type.Number({ description: 'Begin of this active state, in ms since the epoch.' }),
     hash,
     isCurrent: Type.Boolean({
@@ -228,9 +219,7 @@ export const statesResponse = Type.Object(
     pending: Type.Array(
       Type.Object({
         unit,
-        machine: nullable(Type.String(), {
-          description: 'The absent machine that has the unit. null: none has it.',
-        }),
+        machine: nullableString('The absent machine that has the unit. null: none has it.'),
         code: Type.Optional(
           enumOf(pendingUnitCodes, {
             description: '`reason` for programs. Later versions may add codes.',
@@ -248,7 +237,7 @@ export const statesResponse = Type.Object(
 export const unitDetailResponse = Type.Object(
   {
     ...unitResponse.properties,
-    file: nullable(Type.String(), { description: 'null: it is missing in the store.' }),
+    file: nullableString('null: it is missing in the store.'),
     options: Type.Array(
       Type.Object({ section: Type.String(), name: Type.String(), value: Type.String() }),
       { description: 'The options of the unit file, in its order.' },
@@ -262,10 +251,8 @@ export const unitDetailResponse = Type.Object(
         restarts: uint(),
         starts: uint(),
         reason,
-        heldBack: Type.Optional(
-          Type.String({
-            description: 'Only while a change of the unit has failed: which file it has, and why.',
-          }),
+        heldBack: optionalString(
+          'Only while a change of the unit has failed: which file it has, and why.',
         ),
         revision: uint(),
       }),
@@ -288,21 +275,15 @@ export const unitResult = Type.Object(
     isGlobal: Type.Boolean(),
     project,
     isNewContent: Type.Boolean({ description: 'The unit has got another unit file.' }),
-    isRolling: Type.Optional(
-      Type.Literal(true, { description: 'The unit is in the rolling change that was asked for.' }),
-    ),
+    isRolling: optionalTrue('The unit is in the rolling change that was asked for.'),
     failedChange: Type.Optional(failedChange),
-    getsGoodFile: Type.Optional(
-      Type.Boolean({ description: 'With `failedChange`: the unit runs with its last good file.' }),
-    ),
-    warnings: Type.Array(Type.String(), { description: 'One sentence each.' }),
+    getsGoodFile: optionalBoolean('With `failedChange`: the unit runs with its last good file.'),
+    warnings: stringList('One sentence each.'),
   },
   { title: 'UnitResult' },
 );
 
-const isHeld = Type.Optional(
-  Type.Literal(true, { description: 'The request takes effect when the restore is accepted.' }),
-);
+const isHeld = optionalTrue('The request takes effect when the restore is accepted.');
 
 export const unitsWrittenResponse = Type.Object(
   {
@@ -321,9 +302,7 @@ export const destroyResult = Type.Object(
     }),
     revision: uint({ description: 'Of the write. 0 if nothing was written.' }),
     project,
-    isSticky: Type.Optional(
-      Type.Literal(true, { description: 'A unit of the same name returns to its machine.' }),
-    ),
+    isSticky: optionalTrue('A unit of the same name returns to its machine.'),
   },
   { title: 'DestroyResult' },
 );
@@ -345,18 +324,14 @@ const explanation = Type.Object(
         '`placed`: a present machine has the unit. `pending`: it should run, but none has it. `unreadable`: one of its records cannot be parsed.',
     }),
     reason: Type.String({ description: 'One sentence about the unit, which it calls "it".' }),
-    notes: Type.Array(Type.String(), { description: 'Further remarks, one sentence each.' }),
+    notes: stringList('Further remarks, one sentence each.'),
     machines: Type.Array(
       Type.Object({
         machine,
         verdict: enumOf(machineVerdicts, { description: 'How the machine relates to the unit.' }),
         reason,
-        blockedBy: Type.Optional(
-          Type.String({ description: 'The unit that is in the way there.' }),
-        ),
-        scarce: Type.Optional(
-          Type.String({ description: 'The option that wants more than other units have left.' }),
-        ),
+        blockedBy: optionalString('The unit that is in the way there.'),
+        scarce: optionalString('The option that wants more than other units have left.'),
       }),
       { description: 'Present machines, and absent ones that have the unit. Sorted by id.' },
     ),
@@ -380,8 +355,8 @@ export const unitsPlannedResponse = Type.Object(
     others: Type.Array(
       Type.Object({
         unit,
-        leaves: Type.Array(Type.String(), { description: 'Machines that it would leave.' }),
-        takes: Type.Array(Type.String(), { description: 'Machines that would take it.' }),
+        leaves: stringList('Machines that it would leave.'),
+        takes: stringList('Machines that would take it.'),
         reason,
       }),
       { description: 'Other units that would move. Sorted by unit.' },

@@ -1,6 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalBoolean,
+  optionalString,
+  strictObject,
+  uint,
+} from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
@@ -36,7 +44,7 @@ const settings = {
 export const updateGroupPatch = strictObject(
   {
     ...Type.Partial(Type.Object(settings)).properties,
-    isPaused: Type.Optional(Type.Boolean({ description: 'Alone, it does not create the group.' })),
+    isPaused: optionalBoolean('Alone, it does not create the group.'),
   },
   { title: 'UpdateGroupPatch', description: 'Absent fields stay as they are.' },
 );
@@ -65,10 +73,8 @@ export const updatesResponse = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        hostname: nullable(Type.String(), {
-          description: 'null: it is absent, and was not noted.',
-        }),
-        bootId: nullable(Type.String(), { description: 'null: it is absent.' }),
+        hostname: nullableString('null: it is absent, and was not noted.'),
+        bootId: nullableString('null: it is absent.'),
         group: Type.String(),
         task: nullable(enumOf(['drain', 'reboot'])),
         state: enumOf(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
@@ -76,22 +82,16 @@ export const updatesResponse = Type.Object(
             '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
         }),
         since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
-        version: nullable(Type.String(), { description: 'Of its operating system.' }),
-        kernel: Type.Optional(
-          Type.String({ description: 'The release of its kernel, if it is known.' }),
-        ),
-        nextVersion: nullable(Type.String(), {
-          description: 'What a reboot brings, if it is known.',
-        }),
+        version: nullableString('Of its operating system.'),
+        kernel: optionalString('The release of its kernel, if it is known.'),
+        nextVersion: nullableString('What a reboot brings, if it is known.'),
         moved: uint({ description: 'While it is drained: how many units have left it.' }),
         of: uint({ description: 'How many units have left it, or can still go.' }),
         why: nullable(reason, { description: 'What it waits for.' }),
         problem: nullable(reason, {
           description: 'Stops the group until the machine has passed its check.',
         }),
-        ailment: Type.Optional(
-          Type.String({ description: 'If it did not get well: the `why` that `problem` quotes.' }),
-        ),
+        ailment: optionalString('If it did not get well: the `why` that `problem` quotes.'),
       }),
       { description: 'Present machines, and absent ones that are rebooted. By group and name.' },
     ),
@@ -100,7 +100,7 @@ export const updatesResponse = Type.Object(
         Type.Object({
           machine,
           hostname: nullable(Type.String()),
-          group: nullable(Type.String(), { description: 'null: it is not known.' }),
+          group: nullableString('null: it is not known.'),
         }),
         {
           description: 'The other absent machines that are known. Their need is not. Sorted by id.',

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { enumOf, nullable } from './schema.ts';
+import { enumOf, nullable, optionalString } from './schema.ts';
 
 const figure = (description: string) => nullable(Type.Number({ minimum: 0 }), { description });
 
@@ -47,7 +47,7 @@ export const usageQuery = Type.Object({
       fault: () => 'must be 1 to 20 names or patterns, separated by commas',
     }),
   ),
-  project: Type.Optional(Type.String({ description: 'Only the units of this project.' })),
+  project: optionalString('Only the units of this project.'),
   machine: Type.Optional(
     Type.String({
       description: 'Ids of machines, separated by commas.',

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, reason } from './common-responses.ts';
-import { nullable, uint } from './schema.ts';
+import { nullable, nullableString, optionalString, uint } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 
@@ -20,7 +20,7 @@ export const waitLine = Type.Union(
       hasEnded: Type.Boolean({
         description: 'A launched unit has done its work and ended, so nothing of it runs.',
       }),
-      note: nullable(Type.String(), { description: 'A remark for people, if there is one.' }),
+      note: nullableString('A remark for people, if there is one.'),
     }),
     Type.Object(
       {
@@ -28,11 +28,8 @@ export const waitLine = Type.Union(
         unit,
         machine: nullable(Type.String()),
         reason,
-        invocationId: Type.Optional(
-          Type.String({
-            description:
-              'If a rolling change is followed: the failed run, for `invocation` of the journal.',
-          }),
+        invocationId: optionalString(
+          'If a rolling change is followed: the failed run, for `invocation` of the journal.',
         ),
       },
       { description: 'The unit will not get there.' },
