@@ -1,27 +1,29 @@
-import { ConflictError, StoreUnavailableError } from '@muster/core';
+import { ConflictError, isRevoked, StoreUnavailableError } from '@muster/core';
 import type {
   AccessRegistry,
   Authorities,
   Identity,
   IdentityView,
-  Parsed,
   JoinToken,
+  Parsed,
+  Unsubscribe,
 } from '@muster/core';
 import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
 import { newNonce } from './store/nonce.ts';
-import { get, oneKey, put, remove } from './store/store.ts';
+import { get, oneKey, put, remove, unchanged } from './store/store.ts';
 import type { KeyRange, StoredKey } from './store/store.ts';
-import { StoreHolderView } from './view/holder-view.ts';
-import type { HolderViewOptions } from './view/holder-view.ts';
+import type { KeyChange } from './view/diff.ts';
+import { Informer } from './view/informer.ts';
+import type { WatchContext } from './view/informer.ts';
 
 type Parse<T> = (stored: StoredKey) => Parsed<T>;
 
 export class StoreAccessRegistry implements AccessRegistry {
-  readonly #options: HolderViewOptions;
+  readonly #options: WatchContext;
   #view: StoreHolderView | null = null;
   #isClosed = false;
 
-  constructor(options: HolderViewOptions) {
+  constructor(options: WatchContext) {
     this.#options = options;
   }
 
@@ -75,7 +77,7 @@ export class StoreAccessRegistry implements AccessRegistry {
     const key = keys.holder(holder.name);
     const value = encodeHolder(holder, newNonce());
     const { succeeded, gets } = await store.txn({
-      compare: [{ target: 'mod', key, equals: holder.modRevision }],
+      compare: [unchanged(key, holder.modRevision)],
       success: [put(key, value)],
       failure: [get(oneKey(key))],
     });
@@ -120,4 +122,60 @@ function parseOrThrow<T>(stored: StoredKey, parse: Parse<T>): T {
   const parsed = parse(stored);
   if (parsed.type === 'parsed') return parsed.record;
   throw new ConflictError(`the record ${stored.key} in etcd does not parse; repair it there`);
+}
+
+const firstReadMs = 3000;
+
+/** Watches the records of issued certificates, from its creation until it is closed. */
+class StoreHolderView implements IdentityView {
+  readonly #options: WatchContext;
+  readonly #informer: Informer;
+  readonly #holders = new Map<string, Identity>();
+  readonly #malformed = new Set<string>();
+
+  constructor(options: WatchContext) {
+    const { keys } = options;
+    this.#options = options;
+    this.#informer = new Informer({
+      ...options,
+      ranges: [oneKey(keys.cluster), keys.range('holder')],
+      clusterKey: keys.cluster,
+      apply: (changes) => changes.forEach((change) => this.#apply(change)),
+    });
+    this.#informer.start();
+  }
+
+  /** @throws {StoreUnavailableError} if etcd has never been read */
+  untilRead(): Promise<void> {
+    return this.#informer.atLeast(1, firstReadMs);
+  }
+
+  holders(): ReadonlyMap<string, Identity> {
+    return this.#holders;
+  }
+
+  isRevoked(name: string, generation: number): boolean {
+    return this.#malformed.has(name) || isRevoked(this.#holders.get(name) ?? null, generation);
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    return this.#informer.onChange(listener);
+  }
+
+  close(): Promise<void> {
+    return this.#informer.close();
+  }
+
+  #apply({ key, stored }: KeyChange): void {
+    const { keys, log } = this.#options;
+    const path = keys.path(key);
+    if (path.type !== 'holder') return;
+    this.#holders.delete(path.name);
+    this.#malformed.delete(path.name);
+    if (stored === null) return;
+    const parsed = parseHolder(stored);
+    if (parsed.type === 'parsed') return void this.#holders.set(path.name, parsed.record);
+    this.#malformed.add(path.name);
+    log.warn({ key, problem: parsed.problem }, 'a record does not parse: its holder is refused');
+  }
 }

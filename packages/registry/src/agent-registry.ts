@@ -15,22 +15,18 @@ import type { Restore } from '@muster/core/recovery';
 import { parseAssignment, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
 import { parseRestore } from './records/restore-codec.ts';
-import type { ConnectivityTracker } from './store/connectivity.ts';
 import { Informer } from './view/informer.ts';
+import type { WatchContext } from './view/informer.ts';
 import { UnitFileCache } from './view/unit-file-cache.ts';
 import type { KeyChange } from './view/diff.ts';
 import type { Presence } from './presence/presence.ts';
 import { StateWriter } from './presence/state-writer.ts';
 import { get, inChunks, oneKey } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
-import type { StoreContext } from './view/store-context.ts';
 
-interface AgentRegistryOptions extends StoreContext {
+interface AgentRegistryOptions extends WatchContext {
   readonly machineId: string;
   readonly presence: Presence;
-  readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
-  /** Called after all assignments and settings were read again. */
-  readonly onRead?: () => void;
 }
 
 const filesPerTxn = 50;

@@ -30,38 +30,35 @@ interface FakeRegistryOptions {
 /** Opens the registry of one machine on a store in memory. Several machines can share the store. */
 export function openFakeRegistry(store: MemoryStore, options: FakeRegistryOptions): Registry {
   return openRegistryOn(store.connect(options.machineId), {
+    ...options,
     prefix: options.prefix ?? '/muster',
-    machineId: options.machineId,
     clock: options.clock ?? realClock(),
     log: options.log ?? silentLog(),
     knownStore: options.knownStore ?? new MemoryIdentityStore(),
-    ...(options.observer === undefined ? {} : { observer: options.observer }),
   });
 }
 
 export class MemoryIdentityStore implements StoreIdentityStore {
   known: StoreIdentityRecord | null = null;
 
-  load(): Promise<StoreIdentityRecord | null> {
-    return Promise.resolve(this.known);
+  async load(): Promise<StoreIdentityRecord | null> {
+    return this.known;
   }
 
-  save(known: StoreIdentityRecord): Promise<void> {
+  async save(known: StoreIdentityRecord): Promise<void> {
     this.known = known;
-    return Promise.resolve();
   }
 }
 
 export class MemoryLeaseStore implements LeaseStore {
   record: LeaseRecord | null = null;
 
-  load(): Promise<LeaseRecord | null> {
-    return Promise.resolve(this.record);
+  async load(): Promise<LeaseRecord | null> {
+    return this.record;
   }
 
-  save(record: LeaseRecord): Promise<void> {
+  async save(record: LeaseRecord): Promise<void> {
     this.record = record;
-    return Promise.resolve();
   }
 }
 
@@ -70,27 +67,25 @@ export class MemoryAssignmentStore implements AssignmentStore {
   /** The number of calls of `save`. */
   saves = 0;
 
-  load(): Promise<CachedAssignments | null> {
-    return Promise.resolve(this.noted);
+  async load(): Promise<CachedAssignments | null> {
+    return this.noted;
   }
 
-  save(noted: CachedAssignments): Promise<void> {
+  async save(noted: CachedAssignments): Promise<void> {
     this.saves += 1;
     this.noted = noted;
-    return Promise.resolve();
   }
 }
 
 export class MemoryKeptFiles implements KeptFileStore {
   files: ReadonlyMap<string, KeptFile> = new Map();
 
-  load(): Promise<ReadonlyMap<string, KeptFile>> {
-    return Promise.resolve(this.files);
+  async load(): Promise<ReadonlyMap<string, KeptFile>> {
+    return this.files;
   }
 
-  save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
+  async save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
     this.files = new Map(files);
-    return Promise.resolve();
   }
 }
 

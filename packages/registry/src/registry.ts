@@ -116,7 +116,7 @@ export function openRegistry(options: RegistryOptions & EtcdOptions): Registry {
 
 /** Like `openRegistry`, on any store. */
 export function openRegistryOn(bare: Store, options: RegistryOptions): Registry {
-  const { clock, log, machineId, knownStore, observer, machineTtlMs = 0 } = options;
+  const { clock, log, machineId, observer, machineTtlMs = 0 } = options;
   const keys = keysOf(options.prefix);
   const contact = new ConnectivityTracker(clock, observer?.contact, renewalGraceMs(machineTtlMs));
   const closing = new AbortController();
@@ -125,19 +125,13 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const seen = observer === undefined ? bare : withObserver(observer, bare);
   // The leader's lease is always urgent: it is short, and there is only one in the cluster.
   const isUrgent = (lease: string): boolean => presence.isUrgent || lease !== presence.session();
-  const store = withConnectivity(
-    contact,
-    withRenewalRetries(clock, seen, closing.signal, isUrgent),
-  );
+  const retrying = withRenewalRetries(clock, seen, closing.signal, isUrgent);
+  const store = withConnectivity(contact, retrying);
   const identity = new StoreIdentityCheck({
+    ...options,
     store,
     keys,
-    knownStore,
-    clock,
-    log,
     newId: newNonce,
-    objection: options.objection,
-    isEtcdManaged: options.isEtcdManaged,
     interruptions: () => contact.interruptions,
   });
   const common = { store, identity, keys, contact, clock, log };
@@ -184,13 +178,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     },
     close: async () => {
       closing.abort();
-      await Promise.all([
-        presence.close(),
-        agent.close(),
-        view.close(),
-        access.close(),
-        discovery.close(),
-      ]);
+      await Promise.all([presence, agent, view, access, discovery].map((part) => part.close()));
       await identity.close();
       await bare.close();
     },

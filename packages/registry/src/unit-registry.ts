@@ -27,7 +27,7 @@ import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery'
 import type { HostClaim } from '@muster/core/routes';
 import { writeWithHostClaim } from './records/claim-writes.ts';
 import { encodeChange, parseChange } from './records/change-codec.ts';
-import { recordWrite, writeChanges } from './records/conditional-writes.ts';
+import { recordWrite, unconditionalWrite, writeChanges } from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedClusterView } from './view/cluster-view.ts';
 import {
@@ -51,7 +51,7 @@ import { encodeRestore, releaseWrite } from './records/restore-codec.ts';
 import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
 import { CompactedError, get, inChunks, oneKey, put } from './store/store.ts';
-import type { RangePage, StoredKey } from './store/store.ts';
+import type { StoredKey } from './store/store.ts';
 import { RestoreHoldGuard } from './view/hold-guard.ts';
 import type { StoreContext } from './view/store-context.ts';
 
@@ -103,18 +103,13 @@ export class StoreUnitRegistry implements UnitRegistry {
     const { keys } = this.#options;
     const unique = [...new Set(names)];
     const found = await this.#read(unique.map((name) => keys.unit(name)));
-    const units = unique.flatMap((name) => {
-      const unit = this.#parse(found.get(keys.unit(name)), (stored) => parseUnit(name, stored));
-      return unit === null ? [] : [unit];
-    });
+    const units = unique.flatMap(
+      (name) => this.#parse(found.get(keys.unit(name)), (stored) => parseUnit(name, stored)) ?? [],
+    );
     const hashes = [...new Set(units.map((unit) => unit.hash))];
     const files = await this.#read(hashes.map((hash) => keys.file(hash)));
-    return new Map(
-      units.map((unit) => {
-        const file = files.get(keys.file(unit.hash))?.value ?? null;
-        return [unit.name, { unit, file }];
-      }),
-    );
+    const fileOf = ({ hash }: Unit) => files.get(keys.file(hash))?.value ?? null;
+    return new Map(units.map((unit) => [unit.name, { unit, file: fileOf(unit) }]));
   }
 
   async routeCaCertificate(): Promise<string | null> {
@@ -238,8 +233,7 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async noteRun(entry: AuditEntry): Promise<void> {
-    const ops = [put(this.#options.keys.audit, encodeAudit([entry]))];
-    await this.#one({ expect: new Map(), ops, nonce: null });
+    await this.#one(unconditionalWrite([put(this.#options.keys.audit, encodeAudit([entry]))]));
   }
 
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
@@ -248,10 +242,8 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
-    return this.#one(
-      recordWrite(this.#options.keys.change(name), expect, record, encodeChange),
-      true,
-    );
+    const key = this.#options.keys.change(name);
+    return this.#one(recordWrite(key, expect, record, encodeChange), true);
   }
 
   async kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>> {
@@ -286,9 +278,8 @@ export class StoreUnitRegistry implements UnitRegistry {
   async #changeUnits(changes: ConditionalWrite[], claim?: HostClaim, onlyStops = false) {
     const write = (some: readonly ConditionalWrite[]) => this.#write(some, true, onlyStops);
     const access = { keys: this.#options.keys, read: this.#read.bind(this), write };
-    return (await (claim ? writeWithHostClaim(access, changes, claim) : write(changes))).map(
-      toResult,
-    );
+    const outcomes = await (claim ? writeWithHostClaim(access, changes, claim) : write(changes));
+    return outcomes.map(toResult);
   }
 
   async #one(change: ConditionalWrite, changesUnits = false): Promise<UnitWriteResult> {
@@ -341,8 +332,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     ): T[] =>
       machines.flatMap((machine) => {
         const at = { machine, unit: name };
-        const record = this.#parse(found.get(key(machine, name)), (stored) => parse(at, stored));
-        return record === null ? [] : [record];
+        return this.#parse(found.get(key(machine, name)), (stored) => parse(at, stored)) ?? [];
       });
     return {
       revision,
@@ -361,12 +351,12 @@ export class StoreUnitRegistry implements UnitRegistry {
   async #read(keys: readonly string[], revision?: number): Promise<Map<string, StoredKey>> {
     const { store } = this.#options;
     const at = revision === undefined ? {} : { revision };
-    const pages: RangePage[] = [];
+    const found = new Map<string, StoredKey>();
     for (const chunk of inChunks(keys, getsPerTxn)) {
       const { gets } = await store.txn({ success: chunk.map((key) => get(oneKey(key), at)) });
-      pages.push(...gets);
+      for (const stored of gets.flatMap((page) => page.keys)) found.set(stored.key, stored);
     }
-    return new Map(pages.flatMap((page) => page.keys.map((stored) => [stored.key, stored])));
+    return found;
   }
 
   #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => Parsed<T>): T | null {

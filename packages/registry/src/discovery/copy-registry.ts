@@ -10,7 +10,7 @@ import type {
 import type { Presence } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseKeepers } from '../records/tree-codec.ts';
-import { inChunks, oneKey, put, remove } from '../store/store.ts';
+import { inChunks, oneKey, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import type { DiscoveryView } from './discovery-view.ts';
@@ -89,7 +89,7 @@ export class StoreCopyRegistry implements TreeCopyRegistry {
   }
 
   async announce(digests: readonly Digest[]): Promise<void> {
-    const { keys, machineId, presence, clock } = this.#options;
+    const { store, keys, machineId, presence, clock } = this.#options;
     const lease = presence.session();
     if (lease === null) return;
     const known = this.#announced;
@@ -106,18 +106,11 @@ export class StoreCopyRegistry implements TreeCopyRegistry {
         else if (stored.lease === lease) missing.delete(stored.key);
       }
     }
+    const puts = [...missing].map((key) => put(key, '{}', lease));
     // A full etcd still accepts deletes, so they get transactions of their own.
-    for (const success of [
-      ...inChunks(stale.map(remove), keysPerTxn),
-      ...inChunks(
-        [...missing].map((key) => put(key, '{}', lease)),
-        keysPerTxn,
-      ),
-    ]) {
-      const { succeeded } = await this.#options.store.txn({
-        compare: this.#isOwner(lease),
-        success,
-      });
+    const parts = [...inChunks(stale.map(remove), keysPerTxn), ...inChunks(puts, keysPerTxn)];
+    for (const success of parts) {
+      const { succeeded } = await store.txn({ compare: this.#isOwner(lease), success });
       if (!succeeded) throw new StoreUnavailableError('this machine is not registered in etcd now');
     }
     const until = clock.monotonic() + (this.#hasHadTrees ? recheckMs : Infinity);
@@ -144,17 +137,16 @@ export class StoreCopyRegistry implements TreeCopyRegistry {
 
   async withdraw(digest: Digest, standing: TreeReplicationStatus): Promise<boolean> {
     const { store, identity, keys, machineId, presence } = this.#options;
-    const same = (key: string, equals: Revision): Compare => ({ target: 'mod', key, equals });
     await identity.ensure();
     this.#announced = null;
     const { succeeded } = await store.txn({
       compare: [
         ...this.#isOwner(presence.session()),
-        same(keys.tree(digest), standing.record),
-        same(keys.keepers, standing.keepersRecord),
+        unchanged(keys.tree(digest), standing.record),
+        unchanged(keys.keepers, standing.keepersRecord),
         ...standing.keepers
           .filter(({ machine }) => machine !== machineId)
-          .map(({ machine, copy }) => same(keys.copy(machine, digest), copy)),
+          .map(({ machine, copy }) => unchanged(keys.copy(machine, digest), copy)),
       ],
       success: [remove(keys.copy(machineId, digest))],
     });

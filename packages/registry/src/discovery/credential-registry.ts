@@ -58,9 +58,8 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     if (formerSlot === undefined) return null;
     const keys = [this.#options.keys.credential(name), this.#formerKey(name, formerSlot)];
     const [record, stored] = await this.#get(keys);
-    return record?.modRevision === modRevision && stored
-      ? Buffer.from(stored.value, 'base64')
-      : null;
+    if (record?.modRevision !== modRevision || stored === undefined) return null;
+    return Buffer.from(stored.value, 'base64');
   }
 
   async set(write: CredentialWrite): Promise<Credential | null> {
@@ -98,11 +97,8 @@ export class StoreCredentialRegistry implements CredentialRegistry {
   async remove(name: string, expect: Revision): Promise<Revision | null> {
     const { keys, write } = this.#options;
     const key = keys.credential(name);
-    const values = [
-      keys.credentialValue(name),
-      ...slots.map((each) => this.#formerKey(name, each)),
-    ];
-    const ops = [key, ...values].map((each) => remove(each));
+    const formerKeys = slots.map((each) => this.#formerKey(name, each));
+    const ops = [key, keys.credentialValue(name), ...formerKeys].map(remove);
     const result = await write({ expect: new Map([[key, expect]]), ops, nonce: null }, true);
     return result.type === 'written' ? result.revision : null;
   }

@@ -3,18 +3,13 @@ import type { Address, Credential, Parsed, WatchedRecords, WatchedSnapshot } fro
 import type { Keepers, Tree } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
-import type { Keys } from '../records/keys.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { oneKey } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyChange } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';
-import type { InformerOptions } from '../view/informer.ts';
-
-interface DiscoveryViewOptions extends Omit<InformerOptions, 'ranges' | 'clusterKey' | 'apply'> {
-  readonly keys: Keys;
-}
+import type { InformerOptions, WatchContext } from '../view/informer.ts';
 
 /**
  * Checking for missed events makes etcd sort all addresses, and every machine checks. So each
@@ -41,10 +36,10 @@ export class DiscoveryView {
   readonly trees: WatchedRecords<Tree>;
   readonly routes: WatchedRecords<RouteHost>;
   readonly acme: WatchedRecords<AcmeAccount>;
-  readonly #options: DiscoveryViewOptions;
+  readonly #options: WatchContext;
   readonly #watches: readonly LazyWatch[];
 
-  constructor(options: DiscoveryViewOptions) {
+  constructor(options: WatchContext) {
     const { keys } = options;
     const watch = (subject: string): LazyWatch =>
       new LazyWatch({
@@ -91,7 +86,7 @@ export class DiscoveryView {
   }
 }
 
-interface LazyWatchOptions extends DiscoveryViewOptions, Pick<InformerOptions, 'apply'> {
+interface LazyWatchOptions extends WatchContext, Pick<InformerOptions, 'apply'> {
   /** Describes the watched records in error messages. */
   readonly subject: string;
   readonly checkDelayMs: () => number;

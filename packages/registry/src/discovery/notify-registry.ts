@@ -1,6 +1,6 @@
 import { ConflictError, parseRecord } from '@muster/core';
 import type { NotifyRegistry, Revision, UnitWriteResult } from '@muster/core';
-import { recordWrite } from '../records/conditional-writes.ts';
+import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeNotify, parseNotify } from '../records/notify-codec.ts';
@@ -37,9 +37,6 @@ export function notifyRegistry(
       const change = recordWrite(keys.notify, settings.modRevision, settings, encodeNotify);
       return commit({ ...change, ops: [...change.ops, put(urlsKey, JSON.stringify(urls))] });
     },
-    remove: () => {
-      const ops = [keys.notify, keys.notified, urlsKey].map((key) => remove(key));
-      return commit({ expect: new Map(), ops, nonce: null });
-    },
+    remove: () => commit(unconditionalWrite([keys.notify, keys.notified, urlsKey].map(remove))),
   };
 }

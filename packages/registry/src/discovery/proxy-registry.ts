@@ -2,7 +2,7 @@ import { Mutex, StoreUnavailableError } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { Presence } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
-import { inChunks, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
+import { inChunks, LeaseGoneError, oneKey, put, remove, unchanged } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { readFenced } from '../view/store-context.ts';
@@ -82,10 +82,8 @@ export class StoreProxyRegistry implements ProxyRegistry {
     });
     const used = new Set<number>();
     for (const part of inChunks(entries, keysPerTxn)) {
-      const pages = await readFenced(
-        this.#options,
-        part.map((entry) => oneKey(keys.proxied(entry, machineId))),
-      );
+      const ranges = part.map((entry) => oneKey(keys.proxied(entry, machineId)));
+      const pages = await readFenced(this.#options, ranges);
       for (const stored of pages.flatMap((page) => page.keys)) {
         const parsed = parseProxiedPorts(stored);
         if (parsed.type === 'malformed') {
@@ -126,14 +124,10 @@ export class StoreProxyRegistry implements ProxyRegistry {
   async #commit(success: readonly (Put | Delete)[], stored: OwnKeys, lease: string): Promise<void> {
     const { store, identity, keys, machineId } = this.#options;
     // Comparing the revisions keeps a delayed write from overwriting a newer one.
-    const unchanged = success.map(({ key }) => ({
-      target: 'mod' as const,
-      key,
-      equals: stored.get(key)?.modRevision ?? 0,
-    }));
+    const compares = success.map(({ key }) => unchanged(key, stored.get(key)?.modRevision));
     const isOwner = { target: 'lease', key: keys.machine(machineId), equals: lease } as const;
     const answer = await store
-      .txn({ compare: [identity.fence(), isOwner, ...unchanged], success })
+      .txn({ compare: [identity.fence(), isOwner, ...compares], success })
       .catch((error: unknown) => {
         if (error instanceof LeaseGoneError) return null;
         throw error;
@@ -149,10 +143,8 @@ export class StoreProxyRegistry implements ProxyRegistry {
 
   async #readOwn(): Promise<OwnKeys> {
     const { keys, machineId } = this.#options;
-    const pages = await readFenced(this.#options, [
-      oneKey(keys.proxy(machineId)),
-      keys.range('proxied', machineId),
-    ]);
+    const ranges = [oneKey(keys.proxy(machineId)), keys.range('proxied', machineId)];
+    const pages = await readFenced(this.#options, ranges);
     return new Map(pages.flatMap((page) => page.keys).map((stored) => [stored.key, stored]));
   }
 }

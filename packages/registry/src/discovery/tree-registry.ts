@@ -51,10 +51,9 @@ export class StoreTreeRegistry implements TreeRegistry {
 
   async markSafe(tree: Tree): Promise<Revision | null> {
     const { keys, write } = this.#options;
+    const key = keys.tree(tree.digest);
     const safe = { ...tree, isSafe: true };
-    const result = await write(
-      recordWrite(keys.tree(tree.digest), tree.modRevision, safe, encodeTree),
-    );
+    const result = await write(recordWrite(key, tree.modRevision, safe, encodeTree));
     return result.type === 'written' ? result.revision : null;
   }
 
@@ -70,11 +69,9 @@ export class StoreTreeRegistry implements TreeRegistry {
   async #store(texts: readonly Text[]): Promise<readonly Digest[]> {
     const { keys, read, write } = this.#options;
     const digests = [...new Set(texts.flatMap((each) => each.digests))];
+    const treeKeys = digests.map((digest) => keys.tree(digest));
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-      const found = await read([
-        ...texts.map(({ key }) => key),
-        ...digests.map((each) => keys.tree(each)),
-      ]);
+      const found = await read([...texts.map(({ key }) => key), ...treeKeys]);
       const trees = digests.flatMap((digest) => treeIn(digest, found.get(keys.tree(digest))) ?? []);
       const safe = new Set(trees.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
       if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));

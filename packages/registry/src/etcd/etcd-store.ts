@@ -106,11 +106,8 @@ export class EtcdStore extends FailoverStore<MemberStore> {
   }
 }
 
-function membersOf({
-  endpoints,
-  tls,
-  ownAddress,
-}: EtcdStoreOptions): MemberConnections<MemberStore> {
+function membersOf(options: EtcdStoreOptions): MemberConnections<MemberStore> {
+  const { endpoints, tls, ownAddress } = options;
   const title = endpoints.join(', ');
   // Machines without a local member start with a random one, which spreads the load.
   const first = randomInt(Math.max(1, endpoints.length));

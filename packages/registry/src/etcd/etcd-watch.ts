@@ -109,8 +109,7 @@ export class EtcdWatch implements Watch {
       const reason = answer.cancelReason === '' ? 'no reason given' : answer.cancelReason;
       const error = translate(new Error(`etcd cancelled it: ${reason}`));
       const oldest = answer.compactRevision;
-      this.#fail(isCompacted ? new CompactedError(error.message, { oldest }) : error);
-      return;
+      return this.#fail(isCompacted ? new CompactedError(error.message, { oldest }) : error);
     }
     if (answer.isCreated) {
       // etcd answers the create requests in the order in which they were sent.

@@ -137,10 +137,9 @@ export class MemberStore implements MemberConnection {
   }
 
   /** Closes the connection for good, so that later calls fail. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#connection !== null) disconnect(this.#connection);
-    return Promise.resolve();
   }
 
   /**
@@ -157,13 +156,8 @@ export class MemberStore implements MemberConnection {
     if (this.#connection !== null) return this.#connection;
     const client = connect(this.endpoint, this.#options.tls, this.#generation);
     const keepalives = new KeepaliveStreams(client);
-    this.#connection = {
-      client,
-      keepalives,
-      openWatches: 0,
-      unansweredSince: null,
-      isRefused: false,
-    };
+    const unused = { openWatches: 0, unansweredSince: null, isRefused: false };
+    this.#connection = { client, keepalives, ...unused };
     if (this.#isClosed) disconnect(this.#connection);
     return this.#connection;
   }

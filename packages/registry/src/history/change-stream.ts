@@ -113,9 +113,7 @@ export class ChangeStream {
     this.#keysInTurn += keys;
     if (this.#keysInTurn < keysPerTurn) return;
     this.#keysInTurn = 0;
-    await new Promise((resolve) => {
-      setImmediate(resolve);
-    });
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   #progress(revision: Revision): ChangeBatch {

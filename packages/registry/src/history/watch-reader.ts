@@ -72,9 +72,7 @@ export class WatchReader {
       if (first !== undefined) return this.#deliver(first);
       if (this.#isStalled) return null;
       if (this.#failure !== null) throw this.#failure;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+      await new Promise<void>((resolve) => (this.#wake = resolve));
     }
   }
 

@@ -64,10 +64,8 @@ export class StoreCampaign implements LeaderCampaign {
         if (failures === 1)
           log.warn({ err: error }, 'cannot campaign for leadership, will try again');
         const isUntrusted = error instanceof StoreUntrustedError;
-        await clock.sleep(
-          isUntrusted ? untrustedRetryMs : backoffMs(failures, 100, maxRetryMs),
-          signal,
-        );
+        const pauseMs = isUntrusted ? untrustedRetryMs : backoffMs(failures, 100, maxRetryMs);
+        await clock.sleep(pauseMs, signal);
       }
     }
     return null;
@@ -91,7 +89,7 @@ export class StoreCampaign implements LeaderCampaign {
   }
 
   async #tryToWin(): Promise<Leadership | null> {
-    const { store, keys, identity, clock, log, candidate, closing } = this.#options;
+    const { store, keys, identity, clock, log, candidate } = this.#options;
     const grantedAt = clock.monotonic();
     const granted = await store.grantLease(candidate.ttlSeconds ?? defaultTtlSeconds);
     const nonce = newNonce();
@@ -99,11 +97,10 @@ export class StoreCampaign implements LeaderCampaign {
     const value = encodeLeader(record, nonce);
     const { lease } = granted;
     this.#formerLease = lease;
-    const read = get(oneKey(keys.leader));
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],
       success: [put(keys.leader, value, lease)],
-      failure: [read],
+      failure: [get(oneKey(keys.leader))],
     });
     const stored = taken.gets[0]?.keys[0];
     // An attempt whose response was lost may have been applied.
@@ -115,16 +112,12 @@ export class StoreCampaign implements LeaderCampaign {
     const fence = stored?.createRevision ?? taken.revision;
     log.info({ fence }, 'won leadership');
     const leadership = new StoreLeadership({
-      store,
-      keys,
-      clock,
-      log,
+      ...this.#options,
       fence,
       lease,
       record,
       ttlMs: granted.ttlSeconds * 1000,
       renewedAt: grantedAt,
-      closing,
     });
     leadership.start();
     return leadership;

@@ -2,7 +2,7 @@ import { StoreUnavailableError } from '@muster/core';
 import type { CommitResult } from '@muster/core';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { CertificateStore } from '@muster/core/routes';
-import { recordWrite } from '../records/conditional-writes.ts';
+import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
@@ -39,8 +39,7 @@ export function certificateStore(
       (await readOrCreate(keys.accountKey, readAccountKey, () => ({ key: create() }))).key,
     // The account and the certificate are written unconditionally, to replace damaged records.
     writeAccount: async (account) => {
-      const ops = [put(keys.acme, encodeAcmeAccount(account))];
-      await write({ expect: new Map(), ops, nonce: null });
+      await write(unconditionalWrite([put(keys.acme, encodeAcmeAccount(account))]));
     },
     writeCertificate: async (route, content) => {
       const name = proxyCredentialPrefixes.issued + route.host;

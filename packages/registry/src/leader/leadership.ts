@@ -2,11 +2,9 @@ import type {
   AddressChange,
   Brake,
   ChangeWrite,
-  Clock,
   CommitResult,
   Leader,
   Leadership,
-  Log,
   MachineLoss,
   Maintenance,
   AlertState,
@@ -43,20 +41,16 @@ import { machineLossWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
-import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewEveryMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
-import type { Compare, Store } from '../store/store.ts';
+import type { Compare } from '../store/store.ts';
 import { addressWrites, placementWrite, splitLargeWrite, txnOpCount } from './placement-writes.ts';
 import { certificateStore } from './certificate-store.ts';
 import { endLossWrites, machineTaskWrite } from './machine-writes.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-interface LeadershipOptions {
-  readonly store: Store;
-  readonly keys: Keys;
-  readonly clock: Clock;
-  readonly log: Log;
+interface LeadershipOptions extends StoreContext {
   readonly fence: Revision;
   readonly lease: string;
   /** The record that was stored under the `leader` key at the election. */
@@ -177,20 +171,18 @@ export class StoreLeadership implements Leadership {
 
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
-    return this.#all(
-      writes.map(({ name, expect, record }) =>
-        recordWrite(keys.change(name), expect, record, encodeChange),
-      ),
+    const changes = writes.map(({ name, expect, record }) =>
+      recordWrite(keys.change(name), expect, record, encodeChange),
     );
+    return this.#all(changes);
   }
 
   async writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
-    return this.#all(
-      writes.map(({ unit, expect, record }) =>
-        recordWrite(keys.timer(unit), expect, record, encodeTimer),
-      ),
+    const changes = writes.map(({ unit, expect, record }) =>
+      recordWrite(keys.timer(unit), expect, record, encodeTimer),
     );
+    return this.#all(changes);
   }
 
   async #all(changes: readonly ConditionalWrite[]): Promise<CommitResult> {
@@ -211,9 +203,8 @@ export class StoreLeadership implements Leadership {
     losses: readonly Omit<MachineLoss, 'modRevision'>[],
   ): Promise<CommitResult> {
     const { keys } = this.#options;
-    const result = await this.#all(
-      losses.map((loss) => machineLossWrite(keys, { loss, expect: 0 })),
-    );
+    const writes = losses.map((loss) => machineLossWrite(keys, { loss, expect: 0 }));
+    const result = await this.#all(writes);
     if (result !== 'committed') return result;
     const over = { ...restore, hold: 'over' } as const;
     return this.#one(recordWrite(keys.restore, restore.modRevision, over, encodeRestore));
@@ -234,9 +225,7 @@ export class StoreLeadership implements Leadership {
 
   async removeFiles(files: ReadonlyMap<string, Revision>): Promise<number> {
     const { keys } = this.#options;
-    return this.#remove(
-      [...files].map(([hash, revision]) => removalWrite(keys.file(hash), revision)),
-    );
+    return this.#remove([...files].map(([id, revision]) => removalWrite(keys.file(id), revision)));
   }
 
   async removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number> {
@@ -262,10 +251,8 @@ export class StoreLeadership implements Leadership {
   async noteCompaction(isRefused: boolean): Promise<void> {
     const { store, keys, lease, record } = this.#options;
     if (!this.#isLeading()) return;
-    const value = encodeLeader(
-      isRefused ? { ...record, isCompactionRefused: true } : record,
-      newNonce(),
-    );
+    const leader = isRefused ? { ...record, isCompactionRefused: true as const } : record;
+    const value = encodeLeader(leader, newNonce());
     await store.txn({ compare: [this.#compare()], success: [put(keys.leader, value, lease)] });
   }
 
@@ -273,10 +260,7 @@ export class StoreLeadership implements Leadership {
     const { store, keys, lease } = this.#options;
     if (this.#lost.signal.aborted) return;
     this.#lose('it was given up');
-    await store.txn({
-      compare: [this.#compare()],
-      success: [remove(keys.leader)],
-    });
+    await store.txn({ compare: [this.#compare()], success: [remove(keys.leader)] });
     await store.revokeLease(lease);
   }
 

@@ -1,6 +1,6 @@
 import type { AddressChange, AuditEntry, PlacementChange, Revision } from '@muster/core';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
-import { etcdTxnLimits } from '../records/conditional-writes.ts';
+import { etcdTxnLimits, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeAddress, putOrRemoveHome } from '../records/discovery-codec.ts';
 import type { Keys } from '../records/keys.ts';
@@ -111,9 +111,5 @@ export function addressWrites(keys: Keys, change: AddressChange): ConditionalWri
   const keyOn = (machine: string): string => keys.address(change.unit, machine);
   const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));
   const ops = [...puts, ...change.remove.map(keyOn).map(remove)];
-  return chunksFittingTxn(ops, etcdTxnLimits.maxOps / 2).map((part) => ({
-    expect: new Map(),
-    ops: part,
-    nonce: null,
-  }));
+  return chunksFittingTxn(ops, etcdTxnLimits.maxOps / 2).map(unconditionalWrite);
 }

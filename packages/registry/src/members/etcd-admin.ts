@@ -10,31 +10,22 @@ import { RosterStore } from './roster.ts';
 import { ServerTurnStore } from './turn-store.ts';
 
 /** A connection to etcd, with all that is needed to add and remove machines. */
-export interface EtcdAdmin {
-  readonly store: EtcdStore;
-  readonly roster: RosterStore;
-  readonly members: RaftMembers;
-  readonly maintenance: EtcdMaintenance;
-  readonly survey: MemberSurvey;
-  readonly notices: NoticeRecords;
-  readonly turns: ServerTurnStore;
-  readonly users: EtcdUsers;
-  /** Opens a reader for the data of the member with this client URL. */
-  readonly dataAt: (endpoint: string) => MemberDataReader;
-}
+export type EtcdAdmin = ReturnType<typeof openEtcdAdmin>;
 
 /** Creates the clients without connecting yet. The caller has to close `store`. */
-export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: string }): EtcdAdmin {
+export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: string }) {
+  const { prefix } = options;
   const store = new EtcdStore(options);
   return {
     store,
-    roster: new RosterStore(store, options.prefix),
+    roster: new RosterStore(store, prefix),
     members: new RaftMembers(store),
     maintenance: new EtcdMaintenance(store),
-    survey: new MemberSurvey(store, options.prefix),
-    notices: new NoticeRecords(store, options.prefix),
-    turns: new ServerTurnStore(store, options.prefix),
-    users: new EtcdUsers(store, options.prefix),
-    dataAt: (endpoint) => new MemberDataReader(store.connectTo(endpoint), endpoint, options.prefix),
+    survey: new MemberSurvey(store, prefix),
+    notices: new NoticeRecords(store, prefix),
+    turns: new ServerTurnStore(store, prefix),
+    users: new EtcdUsers(store, prefix),
+    /** Opens a reader for the data of the member with this client URL. */
+    dataAt: (endpoint: string) => new MemberDataReader(store.connectTo(endpoint), endpoint, prefix),
   };
 }

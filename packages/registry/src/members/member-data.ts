@@ -147,10 +147,8 @@ export class MemberDataReader {
   async *#read(range: KeyRange, what: keyof typeof pageLimits): AsyncGenerator<StoredKey> {
     const options = { serializable: true, keys_only: what === 'keys', limit: pageLimits[what] };
     for (let rest: KeyRange | null = range; rest !== null;) {
-      const call = this.#client.kv.range(
-        { ...rangeRequestBounds(rest), ...options },
-        { deadline: Infinity },
-      );
+      const request = { ...rangeRequestBounds(rest), ...options };
+      const call = this.#client.kv.range(request, { deadline: Infinity });
       const { kvs, more } = await this.#ask('answer a read', call);
       for (const { key, value, create_revision: created, mod_revision: modified } of kvs) {
         const revisions = { createRevision: Number(created), modRevision: Number(modified) };

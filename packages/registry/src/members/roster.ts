@@ -4,7 +4,7 @@ import type { ServerHealth, MaintenanceTurn } from '@muster/core/recovery';
 import { strayMachineReasons } from '@muster/core/recovery';
 import { keysOf } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
-import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
+import { get, keysUnder, oneKey, put, remove, unchanged } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
 import * as field from '../records/fields.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -110,22 +110,19 @@ export class RosterStore {
     const ranges = [
       { key: all.key, end: health.key },
       { key: health.end ?? health.key, end: all.end },
-    ];
-    return this.#store.watch(
-      ranges.map((range) => ({ range, from: revision + 1 })),
-      {
-        opened: () => undefined,
-        events: listener,
-        failed: listener,
-      },
-    );
+    ].map((range) => ({ range, from: revision + 1 }));
+    return this.#store.watch(ranges, {
+      opened: () => undefined,
+      events: listener,
+      failed: listener,
+    });
   }
 
   /** @returns false if somebody else has changed the servers since `before` was read */
   async writeServers(before: Roster, servers: readonly Server[]): Promise<boolean> {
     const key = this.#serversKey;
     const { succeeded } = await this.#store.txn({
-      compare: [{ target: 'mod', key, equals: before.modRevision }],
+      compare: [unchanged(key, before.modRevision)],
       success: [put(key, JSON.stringify({ servers }))],
     });
     return succeeded;
@@ -143,8 +140,7 @@ export class RosterStore {
 
   /** Adds an entry to etcd's log that changes no key. */
   async writeNothing(): Promise<void> {
-    const key = `${this.#prefix}/roster/unused`;
-    await this.#store.txn({ success: [remove(key)] });
+    await this.#store.txn({ success: [remove(`${this.#prefix}/roster/unused`)] });
   }
 
   async writeHealth(health: ServerHealth, lease: string): Promise<void> {
@@ -154,13 +150,11 @@ export class RosterStore {
 
   async beginDeparture(machine: string, step: DepartureStep): Promise<void> {
     const key = departureKey(this.#prefix, machine);
-    const value = JSON.stringify({ step });
-    await this.#store.txn({ success: [put(key, value)] });
+    await this.#store.txn({ success: [put(key, JSON.stringify({ step }))] });
   }
 
   async endDeparture(machine: string): Promise<void> {
-    const key = departureKey(this.#prefix, machine);
-    await this.#store.txn({ success: [remove(key)] });
+    await this.#store.txn({ success: [remove(departureKey(this.#prefix, machine))] });
   }
 
   /** Revokes a machine's lease, because etcd renews it even for a user that was removed. */
@@ -173,10 +167,10 @@ export class RosterStore {
 
   /** Removes the authorities, tokens and certificates, so that `init` can use this etcd again. */
   async dissolve(): Promise<void> {
-    const ranges = ['/roster/', '/certificate/', '.ca/'].map((end) =>
-      keysUnder(this.#prefix + end),
-    );
-    const { gets } = await this.#store.txn({ success: ranges.map((range) => get(range)) });
+    const prefixes = ['/roster/', '/certificate/', '.ca/'].map((end) => this.#prefix + end);
+    const { gets } = await this.#store.txn({
+      success: prefixes.map((each) => get(keysUnder(each))),
+    });
     // The keys for the certificates of routes stay, because routes work without `init`.
     const { routeAuthority, accountKey } = keysOf(this.#prefix);
     for (const { key } of gets.flatMap(({ keys }) => keys)) {

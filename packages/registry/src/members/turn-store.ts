@@ -5,8 +5,8 @@ import { keysOf } from '../records/keys.ts';
 import type { Keys } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
-import type { Compare, Delete, Put, Store } from '../store/store.ts';
+import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
+import type { Delete, Put, Store } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 import type { Roster } from './roster.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -33,7 +33,6 @@ export class ServerTurnStore {
     roster: Pick<Roster, 'servers' | 'modRevision'>,
   ): Promise<boolean> {
     const keys = this.#keys;
-    const unchanged = (key: string, equals = 0): Compare => ({ target: 'mod', key, equals });
     const mark = JSON.stringify({ nonce: newNonce() });
     const { succeeded, gets } = await this.#store.txn({
       compare: [
@@ -72,7 +71,6 @@ export class ServerTurnStore {
   }
 
   async #change({ modRevision }: MaintenanceTurn, op: Put | Delete): Promise<void> {
-    const compare = [{ target: 'mod', key: op.key, equals: modRevision } as const];
-    await this.#store.txn({ compare, success: [op] });
+    await this.#store.txn({ compare: [unchanged(op.key, modRevision)], success: [op] });
   }
 }

@@ -1,8 +1,9 @@
 import { DuplicateMachineError } from '@muster/core';
-import type { Clock, Log, Machine } from '@muster/core';
+import type { Machine } from '@muster/core';
 import type { PresenceRecord } from '../records/codec.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
-import type { Store, StoredKey } from '../store/store.ts';
+import type { StoredKey } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
 /** The presence record that is stored under this machine's machine-id. */
 export interface StoredPresence {
@@ -11,10 +12,7 @@ export interface StoredPresence {
   readonly record: PresenceRecord | null;
 }
 
-interface DuplicateCheckOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Log;
+interface DuplicateCheckOptions extends Pick<StoreContext, 'store' | 'clock' | 'log'> {
   /** The stored presence record, or null if there is none. */
   readonly present: StoredPresence | null;
   /** The boot id of this machine. */

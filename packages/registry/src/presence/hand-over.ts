@@ -1,14 +1,10 @@
-import type { Clock, Machine } from '@muster/core';
+import type { Machine } from '@muster/core';
 import { encodeLoss, parsePresence } from '../records/codec.ts';
-import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, put, remove } from '../store/store.ts';
-import type { Store } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-interface HandOverOptions {
-  readonly store: Store;
-  readonly keys: Keys;
-  readonly clock: Clock;
+interface HandOverOptions extends StoreContext {
   /** The machine that is shutting down. */
   readonly machine: Pick<Machine, 'id' | 'hostname'>;
   /** The lease of the machine's records. */
@@ -24,13 +20,9 @@ interface HandOverOptions {
  * machines count as lost, as after a power cut, and the brake may stop their failover.
  * @throws {StoreUnavailableError}
  */
-export async function handOver({
-  store,
-  keys,
-  clock,
-  machine: { id, hostname },
-  lease,
-}: HandOverOptions): Promise<void> {
+export async function handOver(options: HandOverOptions): Promise<void> {
+  const { store, keys, clock, lease } = options;
+  const { id, hostname } = options.machine;
   const { gets } = await store.txn({ success: [get(keys.range('machine'))] });
   const hasOthers = gets[0]?.keys.some((stored) => {
     const path = keys.path(stored.key);
@@ -39,11 +31,8 @@ export async function handOver({
     return parsed.type === 'malformed' || parsed.record.machine.awaySince === null;
   });
   const origin = { by: `musterd@${hostname}`, at: clock.now() };
-  const value = encodeLoss(
-    { machine: id, isForgotten: false, hasShutDown: true, origin },
-    newNonce(),
-  );
-  const putLoss = put(keys.loss(id), value);
+  const loss = { machine: id, isForgotten: false, hasShutDown: true, origin } as const;
+  const putLoss = put(keys.loss(id), encodeLoss(loss, newNonce()));
   await store.txn({
     // If another boot or a clone has taken over the record, this machine must not remove it.
     compare: [{ target: 'lease', key: keys.machine(id), equals: lease }],

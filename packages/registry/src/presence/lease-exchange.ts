@@ -2,7 +2,7 @@ import { backoffMs, withTimeout } from '@muster/core';
 import { moveStatesToLease } from './move-records.ts';
 import type { PresenceSession, RegisterOptions } from './presence-options.ts';
 import type { RegistrationContext } from './registration.ts';
-import { get, oneKey, put } from '../store/store.ts';
+import { get, oneKey, put, unchanged } from '../store/store.ts';
 import type { LeaseRenewal } from '../store/store.ts';
 
 /** Lets `LeaseExchange` read and change the session of `Presence`. */
@@ -126,7 +126,7 @@ export class LeaseExchange {
     try {
       await listeners.notifyBefore({ sentAt, ttlMs: old.ttlMs });
       const { succeeded, gets } = await store.txn({
-        compare: [identity.fence(), { target: 'mod', key, equals: stored.modRevision }],
+        compare: [identity.fence(), unchanged(key, stored.modRevision)],
         success: [put(key, stored.value, lease)],
         failure: [get(oneKey(key))],
       });

@@ -1,11 +1,9 @@
 import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
-import type { Keys } from '../records/keys.ts';
-import { get, LeaseGoneError, oneKey, put } from '../store/store.ts';
-import type { Get, RangePage, Store, StoredKey } from '../store/store.ts';
+import { get, LeaseGoneError, oneKey, put, unchanged } from '../store/store.ts';
+import type { Get, RangePage, StoredKey } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-interface MoveRecordsOptions {
-  readonly store: Store;
-  readonly keys: Keys;
+interface MoveRecordsOptions extends Pick<StoreContext, 'store' | 'keys'> {
   readonly machine: string;
   /** The new value of the presence record. */
   readonly value: string;
@@ -67,11 +65,7 @@ async function moveAllStates(options: StateMove, pages: readonly RangePage[]): P
 async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {
   await store.txn({
     // If another process has changed one of these states since the read, none of them is moved.
-    compare: states.map(({ key, modRevision }) => ({
-      target: 'mod' as const,
-      key,
-      equals: modRevision,
-    })),
+    compare: states.map(({ key, modRevision }) => unchanged(key, modRevision)),
     success: states.map(({ key, value }) => put(key, value, to)),
   });
 }

@@ -1,23 +1,18 @@
 import type { Machine, MachineOsStatus, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
-import { get, oneKey, put } from '../store/store.ts';
-import type { PresenceSession } from './presence-options.ts';
-import type { StoreContext } from '../view/store-context.ts';
-
-interface OwnRecordOptions extends StoreContext {
-  readonly machineId: string;
-}
+import { get, oneKey, put, unchanged } from '../store/store.ts';
+import type { PresenceOptions, PresenceSession } from './presence-options.ts';
 
 /** Reads and writes the presence record of this machine. */
 export class OwnPresenceRecord {
   /** The state of the operating system, which each write includes. Null if none was reported. */
   system: MachineOsStatus | null = null;
-  readonly #options: OwnRecordOptions;
+  readonly #options: PresenceOptions;
   /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
 
-  constructor(options: OwnRecordOptions) {
+  constructor(options: PresenceOptions) {
     this.#options = options;
   }
 
@@ -55,14 +50,14 @@ export class OwnPresenceRecord {
     // Without this wait, the write could undo a `goesDown` whose response is still in flight.
     await this.#goingDown;
     const at = present?.record?.machine.at;
-    const unchanged = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
-    if (present?.stored.value === unchanged) return true;
+    const withOldTime = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
+    if (present?.stored.value === withOldTime) return true;
     const value = this.encode({ ...machine, at: clock.now() }, token);
     const { succeeded, gets } = await store.txn({
       compare: [
         { target: 'lease', key, equals: lease },
         // A timed-out write may arrive after a later one. This compare then refuses it.
-        { target: 'mod', key, equals: present?.stored.modRevision ?? 0 },
+        unchanged(key, present?.stored.modRevision),
       ],
       success: [put(key, value, lease)],
       failure: [get(oneKey(key))],
@@ -96,9 +91,9 @@ export class OwnPresenceRecord {
     const { succeeded, gets } = await store.txn({
       compare: [
         identity.fence(),
-        { target: 'mod', key: keys.maintenance(machineId), equals: permission },
+        unchanged(keys.maintenance(machineId), permission),
         { target: 'lease', key, equals: own.lease },
-        { target: 'mod', key, equals: present.stored.modRevision },
+        unchanged(key, present.stored.modRevision),
       ],
       // The assignments are read in the same transaction, because their watch may lag behind.
       success: [put(key, value, own.lease), get(keys.range('assignment', machineId))],

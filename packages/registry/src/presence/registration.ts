@@ -4,7 +4,7 @@ import type { PresenceOptions, PresenceSession, RegisterOptions } from './presen
 import type { OwnPresenceRecord, PresenceFacts } from './presence-record.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
 
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationContext extends PresenceOptions {
@@ -59,32 +59,22 @@ export async function registerOnNewLease(
   if (present?.record?.machine.bootId !== bootId) {
     await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
   }
-  await detectDuplicateMachine({
-    store,
-    clock,
-    log,
-    present,
-    bootId,
-    ttlSeconds,
-    closing: parts.closing,
-  });
+  await detectDuplicateMachine({ ...parts, present, bootId, ttlSeconds });
   const sentAt = clock.monotonic();
   const granted = await store.grantLease(ttlSeconds);
   const token = newNonce();
   const { lease, raftTerm = 0 } = granted;
   const ttlMs = granted.ttlSeconds * 1000;
-  await leaseStore
-    .save({ leaseId: lease, bootId: facts.bootId, token, raftTerm })
-    .catch((err: unknown) => {
-      // Register even if the disk is full: only then can the unit that filled it be stopped.
-      log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
-    });
+  await leaseStore.save({ leaseId: lease, bootId, token, raftTerm }).catch((err: unknown) => {
+    // Register even if the disk is full: only then can the unit that filled it be stopped.
+    log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
+  });
   // A graceful stop leaves a longer lease, so listeners must learn the new TTL before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);
   const record = { ...facts, at: clock.now() };
   const { succeeded, gets, revision } = await store.txn({
-    compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
+    compare: [identity.fence(), unchanged(key, present?.stored.modRevision)],
     success: [
       put(key, parts.record.encode(record, token), lease),
       // The machine is back, so any record that marks it as lost is removed.

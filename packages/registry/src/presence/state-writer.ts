@@ -2,15 +2,13 @@ import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { Revision, StateReport } from '@muster/core';
 import { encodeState } from '../records/state-codec.ts';
 import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
-import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { Presence } from './presence.ts';
-import { get, LeaseGoneError, oneKey, put, remove } from '../store/store.ts';
-import type { Delete, Get, Put, RangePage, Store, TxnResult } from '../store/store.ts';
+import { get, LeaseGoneError, oneKey, put, remove, unchanged } from '../store/store.ts';
+import type { Delete, Get, Put, RangePage, TxnResult } from '../store/store.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-interface StateWriterOptions {
-  readonly store: Store;
-  readonly keys: Keys;
+interface StateWriterOptions extends Pick<StoreContext, 'store' | 'keys'> {
   readonly machineId: string;
   readonly presence: Pick<Presence, 'session' | 'doubt'>;
 }
@@ -142,7 +140,6 @@ export class StateWriter {
     ops: readonly (Put | Delete | Get)[],
   ): Promise<TxnResult> {
     const { store, keys, machineId } = this.#options;
-    const follows = last === null ? null : { key: this.#key, equals: last.revision };
     const kept = ops.flatMap((op) => (op.type === 'put' && op.keepsLease ? op.key : []));
     // `told/<machine>` needs no lease compare, because comparing its revision implies that.
     const leased = [keys.machine(machineId), ...kept.filter((key) => key !== this.#key)];
@@ -150,7 +147,7 @@ export class StateWriter {
       return await store.txn({
         compare: [
           ...leased.map((key) => ({ target: 'lease' as const, key, equals: lease })),
-          ...(follows === null ? [] : [{ target: 'mod' as const, ...follows }]),
+          ...(last === null ? [] : [unchanged(this.#key, last.revision)]),
         ],
         success: ops,
         failure: [get(oneKey(this.#key)), ...ops.filter((op) => op.type === 'get')],

@@ -4,19 +4,15 @@ import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './fields.ts';
 
 export function encodeAudit(entries: readonly AuditEntry[]): string {
-  const destroyed = entries.flatMap((entry) =>
-    entry.type === 'destroyed' ? [{ unit: entry.unit, ...entry.origin }] : [],
-  );
-  const withdrawn = entries.flatMap((entry) => {
-    if (entry.type !== 'withdrawn') return [];
-    const { unit, machine, reason, at, fence } = entry;
-    return [{ unit, machine, reason, at, fence }];
-  });
-  const runs = entries.flatMap((entry) => {
-    if (entry.type !== 'run') return [];
-    const { id, unit, machine, program, origin } = entry;
-    return [{ id, unit, machine, program, ...origin }];
-  });
+  const destroyed = entries
+    .filter((entry) => entry.type === 'destroyed')
+    .map(({ unit, origin }) => ({ unit, ...origin }));
+  const withdrawn = entries
+    .filter((entry) => entry.type === 'withdrawn')
+    .map(({ unit, machine, reason, at, fence }) => ({ unit, machine, reason, at, fence }));
+  const runs = entries
+    .filter((entry) => entry.type === 'run')
+    .map(({ id, unit, machine, program, origin }) => ({ id, unit, machine, program, ...origin }));
   return JSON.stringify({ destroyed, withdrawn, ...(runs.length > 0 ? { runs } : {}) });
 }
 

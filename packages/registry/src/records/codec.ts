@@ -80,13 +80,10 @@ export function encodeUnit(
   // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
   const { isOnce, trees } = factsOf('job.service', set.file);
   const hasRouting = factsOf(name, set.file).routing.routingOption !== undefined;
+  const hasTrees = trees.length > 0;
   return JSON.stringify({
     hash: fileHash,
-    desiredState: encodeDesiredState(desiredState, {
-      isOnce,
-      hasTrees: trees.length > 0,
-      hasRouting,
-    }),
+    desiredState: encodeDesiredState(desiredState, { isOnce, hasTrees, hasRouting }),
     restarts,
     rerun: set.rerun,
     perMachine,

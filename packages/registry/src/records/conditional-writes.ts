@@ -1,7 +1,7 @@
 import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { AuditEntry, Revision } from '@muster/core';
 import { encodeAudit } from './audit-codec.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, Delete, Put, Store, StoredKey } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 
@@ -36,6 +36,10 @@ export function recordWrite<T>(
 
 export function removalWrite(key: string, expected: Revision): ConditionalWrite {
   return { expect: new Map([[key, expected]]), ops: [remove(key)], nonce: null };
+}
+
+export function unconditionalWrite(ops: ConditionalWrite['ops']): ConditionalWrite {
+  return { expect: new Map(), ops, nonce: null };
 }
 
 /** `fenced` means that the leader or the store has changed, so nothing was written. */
@@ -158,10 +162,9 @@ export async function writeChanges(options: WriteOptions): Promise<readonly Writ
       } catch (error) {
         if (!(error instanceof StoreFullError)) throw error;
         // A full etcd still deletes keys, so removals are retried without their audit record.
-        const removals = batch.flatMap((change) => {
-          const { expect, ops, nonce, index } = change;
-          return isRemoval(change) ? [{ expect, ops, nonce, index }] : [];
-        });
+        const removals = batch
+          .filter(isRemoval)
+          .map(({ expect, ops, nonce, index }) => ({ expect, ops, nonce, index }));
         if (removals.length < batch.length) full = error;
         batch = removals;
         if (batch.length === 0) break;
@@ -176,8 +179,7 @@ export async function writeChanges(options: WriteOptions): Promise<readonly Writ
       }
       const faulty = new Set(attempt.faulty);
       for (const change of faulty) {
-        const { index } = change;
-        outcomes[index] = isDone(change, attempt.now)
+        outcomes[change.index] = isDone(change, attempt.now)
           ? { type: 'written', revision: attempt.revision }
           : { type: 'conflict' };
       }
@@ -226,11 +228,7 @@ async function writeBatch<T extends ConditionalWrite>(
   const look = [...fences.map(({ key }) => key), ...expected.keys(), ...kept.keys()].map((key) =>
     get(oneKey(key)),
   );
-  const compare: Compare[] = [...expected].map(([key, equals]) => ({
-    target: 'mod',
-    key,
-    equals,
-  }));
+  const compare = [...expected].map(([key, revision]) => unchanged(key, revision));
   for (const [key, equals] of kept) compare.push({ target: 'create', key, equals });
   const attempt = await store
     .txn({ compare: [...fences, ...compare], success: [...ops.values()], failure: look })
@@ -262,9 +260,10 @@ function nowOf(gets: readonly { readonly keys: readonly StoredKey[] }[]): Curren
 /** Finds the batch's own write by its nonce. One key is enough, because a batch is atomic. */
 function ownRevision(batch: readonly ConditionalWrite[], now: CurrentKeys): Revision | null {
   for (const { expect, nonce } of batch) {
-    for (const key of nonce === null ? [] : expect.keys()) {
+    if (nonce === null) continue;
+    for (const key of expect.keys()) {
       const stored = now.get(key);
-      if (nonce !== null && stored?.value.includes(nonce) === true) return stored.modRevision;
+      if (stored?.value.includes(nonce) === true) return stored.modRevision;
     }
   }
   return null;

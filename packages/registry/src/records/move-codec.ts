@@ -15,15 +15,7 @@ export function encodeRebalance(
   { origin, limit, atOnce, moved, moves, end }: Omit<Rebalance, 'modRevision'>,
   nonce: string,
 ): string {
-  return JSON.stringify({
-    origin,
-    limit,
-    atOnce,
-    moved,
-    moves: moves.map(writeMove),
-    end,
-    nonce,
-  });
+  return JSON.stringify({ origin, limit, atOnce, moved, moves: moves.map(writeMove), end, nonce });
 }
 
 export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
@@ -35,9 +27,9 @@ export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
       atOnce: f.count('atOnce'),
       moved: f.count('moved'),
       moves: f.objects('moves').map(readMove),
-      ...(end === undefined
-        ? {}
-        : { end: { type: end.oneOf('type', rebalanceEndReasons), reason: end.text('reason') } }),
+      ...(end && {
+        end: { type: end.oneOf('type', rebalanceEndReasons), reason: end.text('reason') },
+      }),
       modRevision: stored.modRevision,
     };
   });

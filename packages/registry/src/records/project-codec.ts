@@ -1,4 +1,4 @@
-import { desiredStates, parseRecord, removalPolicies } from '@muster/core';
+import { desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/core';
 import type {
   JsonFields,
   Handover,
@@ -69,13 +69,9 @@ export function parseRevision(
 
 /** Groups the planned units by machine, which keeps the record small. Undefined if empty. */
 function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
-  const machines = new Map<string, string[]>();
-  for (const [unit, machine] of planned) {
-    const units = machines.get(machine) ?? [];
-    units.push(unit);
-    machines.set(machine, units);
-  }
-  return machines.size === 0 ? undefined : objectOf(machines, (units) => ({ units }));
+  if (planned.size === 0) return undefined;
+  const machines = groupBy(planned, ([, machine]) => machine);
+  return objectOf(machines, (entries) => ({ units: entries.map(([unit]) => unit) }));
 }
 
 function readPlanned(f: JsonFields): ReadonlyMap<string, string> {

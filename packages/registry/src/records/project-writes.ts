@@ -3,7 +3,7 @@ import type { Project, ProjectRevisionSwitch, RolloutStep } from '@muster/core';
 import type { LimitsWrite } from '@muster/core/confinement';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
-import { etcdTxnLimits, recordWrite } from './conditional-writes.ts';
+import { etcdTxnLimits, recordWrite, unconditionalWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { putOrRemoveHome } from './discovery-codec.ts';
 import type { Keys } from './keys.ts';
@@ -12,9 +12,7 @@ import { unitRecordWrite } from './unit-writes.ts';
 
 /** Stores unit files. No compare is needed, because the key of a file is the hash of its text. */
 export function unitFileWrites(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
-  return [...files].map(([hash, text]) => {
-    return { expect: new Map(), ops: [put(keys.file(hash), text)], nonce: null };
-  });
+  return [...files].map(([hash, text]) => unconditionalWrite([put(keys.file(hash), text)]));
 }
 
 export function revisionSwitchWrite(

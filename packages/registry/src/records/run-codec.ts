@@ -38,12 +38,8 @@ export function encodeDesiredState(
   marks: { readonly isOnce: boolean; readonly hasTrees: boolean; readonly hasRouting?: boolean },
 ): string {
   const { isOnce, hasTrees, hasRouting = false } = marks;
-  return (
-    state +
-    (hasRouting ? routesSuffix : '') +
-    (hasTrees ? filesSuffix : '') +
-    (isOnce ? onceSuffix : '')
-  );
+  const routes = hasRouting ? routesSuffix : '';
+  return state + routes + (hasTrees ? filesSuffix : '') + (isOnce ? onceSuffix : '');
 }
 
 export function isRecordWithTrees(f: JsonFields): boolean {

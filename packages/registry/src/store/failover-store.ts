@@ -182,21 +182,15 @@ export class FailoverStore<M extends MemberConnection> implements Store {
   #doubtIfSilent(member: M): () => void {
     const clock = this.#clock;
     const over = new AbortController();
+    const silentMs = (): number => clock.monotonic() - (this.#answeredAt.get(member) ?? -Infinity);
     const observe = async (): Promise<void> => {
       do await clock.sleep(memberSilenceMs, over.signal);
-      while (
-        !over.signal.aborted &&
-        clock.monotonic() - this.#lastAnswer(member) < memberSilenceMs
-      );
+      while (!over.signal.aborted && silentMs() < memberSilenceMs);
       if (!over.signal.aborted) this.choice.doubt(member);
     };
     void observe();
     // Without a reason, Node would create an exception with a stack trace.
     return () => over.abort('over');
-  }
-
-  #lastAnswer(member: M): number {
-    return this.#answeredAt.get(member) ?? -Infinity;
   }
 }
 

@@ -3,9 +3,5 @@ import { realTimer } from '@muster/core';
 
 /** Node's own clock. Unlike that of musterd, it stands still during suspend. */
 export function realClock(): Clock {
-  return {
-    now: () => Date.now(),
-    monotonic: () => performance.now(),
-    sleep: realTimer.sleep,
-  };
+  return { now: () => Date.now(), monotonic: () => performance.now(), sleep: realTimer.sleep };
 }

@@ -258,6 +258,11 @@ export function remove(key: string): Delete {
   return { type: 'delete', key };
 }
 
+/** A compare that holds if the key still has this mod revision, or is absent if that is 0. */
+export function unchanged(key: string, modRevision: Revision = 0): Compare {
+  return { target: 'mod', key, equals: modRevision };
+}
+
 /** Splits a list, because etcd limits the operations of a transaction. */
 export function inChunks<T>(items: readonly T[], size: number): T[][] {
   const length = Math.ceil(items.length / size);

@@ -5,12 +5,10 @@ import { ClusterModel } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import type { KeyPath } from '../records/keys.ts';
 import { Informer } from './informer.ts';
-import type { StoreContext } from './store-context.ts';
+import type { WatchContext } from './informer.ts';
 
-interface SharedViewOptions extends StoreContext {
+interface SharedViewOptions extends WatchContext {
   readonly contact: Pick<ConnectivityTracker, 'onRevision' | 'unbrokenSince' | 'answeredAt'>;
-  /** Called after all keys were read again. */
-  readonly onRead?: () => void;
 }
 
 const idleMs = 60_000;
@@ -167,8 +165,7 @@ export class SharedClusterView {
     const { clock } = this.#options;
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const isIdle = this.#changed.size === 0 && clock.monotonic() - this.#lastUse >= idleMs;
-      if (isIdle) break;
+      if (this.#changed.size === 0 && clock.monotonic() - this.#lastUse >= idleMs) break;
       await clock.sleep(idleCheckMs, signal);
     }
     if (signal.aborted) return;

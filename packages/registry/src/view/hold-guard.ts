@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 import { isRestorePending, RestoreHeldError } from '@muster/core/recovery';
 import { parseRestore } from '../records/restore-codec.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, oneKey, unchanged } from '../store/store.ts';
 import type { Compare } from '../store/store.ts';
 import type { StoreContext } from './store-context.ts';
 
@@ -35,8 +35,7 @@ export class RestoreHoldGuard {
    * @throws {RestoreHeldError}
    */
   async compare(onlyStops = false): Promise<Compare> {
-    const equals = this.#revision ?? (await this.read(onlyStops));
-    return { target: 'mod', key: this.#context.keys.restore, equals };
+    return unchanged(this.#context.keys.restore, this.#revision ?? (await this.read(onlyStops)));
   }
 
   /** Reads the record again, and returns its mod revision. @throws {RestoreHeldError} */

@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs, Listeners, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import type { Clock, Log, Revision } from '@muster/core';
+import type { Revision } from '@muster/core';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import { changesFromEvents, diffKeys } from './diff.ts';
 import type { KeyChange, KeyRevisions } from './diff.ts';
 import { readAllPages } from './read-pages.ts';
-import type { StoreIdentityCheck } from './store-identity.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import {
   AnswerTooLargeError,
@@ -14,7 +13,7 @@ import {
   get,
   NoAnswerError,
 } from '../store/store.ts';
-import type { KeyEvent, KeyRange, RangePage, Store } from '../store/store.ts';
+import type { KeyEvent, KeyRange, RangePage } from '../store/store.ts';
 import {
   getNewestKey,
   isWatchStalled,
@@ -23,17 +22,20 @@ import {
   updateWatchLag,
 } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
+import type { StoreContext } from './store-context.ts';
 
-export interface InformerOptions {
-  readonly store: Store;
-  readonly identity: StoreIdentityCheck;
+/** What the owner of an informer needs to create it. */
+export interface WatchContext extends StoreContext {
+  /** Reports the store's revision after every response, which reveals a lagging watch. */
+  readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
+  /** Called after all ranges were read again. */
+  readonly onRead?: () => void;
+}
+
+export interface InformerOptions extends Omit<WatchContext, 'keys'> {
   /** The ranges do not overlap. One of them contains the `cluster` key. */
   readonly ranges: readonly KeyRange[];
   readonly clusterKey: string;
-  /** Reports the store's revision after every response, which reveals a lagging watch. */
-  readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
-  readonly clock: Clock;
-  readonly log: Log;
   /**
    * Called with changes before any listener. The changes of one transaction in a range come
    * together. It must not throw.
@@ -41,8 +43,6 @@ export interface InformerOptions {
   readonly apply: (changes: readonly KeyChange[]) => void;
   /** Makes lag checks rarer while etcd is busy, for informers that every machine runs. */
   readonly backsOffWhenBusy?: boolean;
-  /** Called after all ranges were read again. */
-  readonly onRead?: () => void;
 }
 
 interface Batch {

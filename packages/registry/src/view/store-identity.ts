@@ -57,11 +57,8 @@ const acceptRemedy = 'to go on with it, run "musterctl accept" as root on each m
 const foundBefore = 'an earlier check found that it was restored from a backup or is another one';
 
 /** Returns the highest revision that a machine has acted on. */
-export function lastActedOnRevision({
-  actedOn,
-  revision,
-}: Pick<KnownCluster, 'actedOn' | 'revision'>): Revision {
-  return actedOn ?? (revision === neverTrusted ? 0 : revision);
+export function lastActedOnRevision(known: Pick<KnownCluster, 'actedOn' | 'revision'>): Revision {
+  return known.actedOn ?? (known.revision === neverTrusted ? 0 : known.revision);
 }
 
 /**
