@@ -76,11 +76,8 @@ async function* archiveOf(
     const { files, bytes } = index.add(tree.manifest);
     const wanted = new Set(files);
     const selection = selectFiles(tree.manifest, (entry) => wanted.has(entry));
-    yield* file(
-      archiveNames.treeContents(digest),
-      bytes,
-      inflate(tree.send(selection), files, signal),
-    );
+    const contents = inflate(tree.send(selection), files, signal);
+    yield* file(archiveNames.treeContents(digest), bytes, contents);
   }
   yield* small(archiveNames.sums, Buffer.from(sums));
   yield Buffer.alloc(2 * tarBlockBytes);

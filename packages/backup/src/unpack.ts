@@ -92,10 +92,8 @@ export async function restoreTrees(
   }
   try {
     for (const [position, { digest }] of trees.entries()) {
-      const manifest = parseManifest(
-        await readFile(join(treesDirectory, String(position))),
-        digest,
-      );
+      const encoded = await readFile(join(treesDirectory, String(position)));
+      const manifest = parseManifest(encoded, digest);
       index.add(manifest);
       const open = (selection: FileSelection): Promise<FileStream> =>
         Promise.resolve({ selection, chunks: packFiles(selectedFiles(manifest, selection), read) });

@@ -120,7 +120,7 @@ function clientOver(
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   const calls = { json, longPoll };
-  const trees = treeClient(calls, { transport, timeoutMs, isPeer });
+  const trees = treeClient(calls, transport, { timeoutMs, isPeer });
   return {
     ...accessClient(calls),
     ...discoveryClient(calls),
@@ -249,10 +249,8 @@ async function* waitLines(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WaitLine> {
   const call = { method: 'POST', path: '/v1/wait', body: request, silenceMs: waitSilenceMs };
-  for await (const lines of splitLines(
-    streamResponseBody(transport, { ...call, signal }),
-    Infinity,
-  )) {
+  const chunks = streamResponseBody(transport, { ...call, signal });
+  for await (const lines of splitLines(chunks, Infinity)) {
     for (const line of lines) {
       const read = parseJsonResponse<WaitLine>(transport, line ?? '');
       yield read;

@@ -41,10 +41,8 @@ export function httpRequestOnce(
       reject(error instanceof AggregateError ? (error.errors[0] as Error) : error);
       request.destroy();
     };
-    const timer = setTimeout(
-      () => fail(new Error(`no answer within ${limitMs / 1000} s`)),
-      limitMs,
-    );
+    const timeOut = (): void => fail(new Error(`no answer within ${limitMs / 1000} s`));
+    const timer = setTimeout(timeOut, limitMs);
     request.on('error', fail).on('response', (response) => {
       const chunks: Buffer[] = [];
       let bytes = 0;

@@ -18,7 +18,7 @@ export async function sendWithLegacyFallback<T>(
     const stops = units.filter(({ stop }) => stop !== undefined);
     const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
     if (!isInvalid || stops.length === 0 || !areValid) throw error;
-    return send(units.map(withoutStop));
+    return send(units.map(({ stop: _, ...withoutStop }) => withoutStop));
   }
 }
 
@@ -39,9 +39,4 @@ export async function sendRequiringFilesSupport<T>(
     if (error instanceof ApiError && error.code === 'invalid-input') await assertKnowsFiles();
     throw error;
   }
-}
-
-function withoutStop(unit: UnitRequest): UnitRequest {
-  const { stop: _, ...known } = unit;
-  return known;
 }

@@ -33,10 +33,8 @@ export async function* resumeEvents(
   let failures = 0;
   while (!signal.aborted) {
     try {
-      for await (const line of open(
-        position === null ? query : { ...query, after: position },
-        signal,
-      )) {
+      const rest: EventsQuery = position === null ? query : { ...query, after: position };
+      for await (const line of open(rest, signal)) {
         if (failures > 0) options.onResumption?.();
         failures = 0;
         position = line.id;

@@ -33,10 +33,8 @@ export function runClient(
   };
   const stop = async <T>(path: string, silenceMs: number, signal?: AbortSignal): Promise<T> => {
     const call = { method: 'DELETE', path, silenceMs, signal };
-    return parseJsonResponse<T>(
-      transport,
-      (await collectBody(streamResponseBody(transport, call))).toString(),
-    );
+    const body = await collectBody(streamResponseBody(transport, call));
+    return parseJsonResponse<T>(transport, body.toString());
   };
   return {
     hasRuns: async () => {

@@ -12,11 +12,8 @@ const maxAnswerBytes = 1 << 20;
  */
 export function storeClient(transport: TransportOptions) {
   const textOf = async (call: Omit<HttpCall, 'path' | 'silenceMs'>): Promise<string> => {
-    const answer = streamResponseBody(transport, {
-      ...call,
-      path: '/v1/local/store',
-      silenceMs: null,
-    });
+    const path = '/v1/local/store';
+    const answer = streamResponseBody(transport, { ...call, path, silenceMs: null });
     const tooLong = (): Error => new UnreachableError('the answer is too long');
     return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
   };

@@ -84,15 +84,8 @@ export interface HttpCall {
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
   const limited = asDeployer === undefined ? {} : { deployer: new DeployerCheck(asDeployer) };
-  const direct = {
-    ...destinationOf(options),
-    ...limited,
-    user,
-    trace,
-    fallback,
-    pool,
-    agent: null,
-  };
+  const destination = destinationOf(options);
+  const direct = { ...destination, ...limited, user, trace, fallback, pool, agent: null };
   if (dialer === undefined) return direct;
   const endpoint = { ...direct.endpoint, shown: `${direct.endpoint.shown} ${dialer.via}` };
   const agent = createAgent(dialer, endpoint, direct.tls);
@@ -167,12 +160,8 @@ export async function getViaLocalSocket(
   const { endpoint, fallback, others, agent, trace, user } = options;
   if (endpoint.type !== 'unix' || others.length > 0 || agent !== null) return null;
   if (options.deployer !== undefined) return null;
-  const request = {
-    socketPath: endpoint.socketPath,
-    path,
-    headers: callerHeaders(user),
-    silenceMs,
-  };
+  const { socketPath } = endpoint;
+  const request = { socketPath, path, headers: callerHeaders(user), silenceMs };
   if (method !== 'GET' || signal !== undefined || !isPlainAsciiRequest(request)) return null;
   const begun = process.uptime();
   const { status, headers, text } = await socketGet(request).catch((cause: unknown) => {
@@ -337,10 +326,7 @@ function connectionError({ endpoint, agent }: TransportOptions, cause: unknown):
   return unreachable(endpoint, agent?.failure ?? cause);
 }
 
-function open(
-  { endpoint, agent }: TransportOptions,
-  options: RequestOptions,
-): ReturnType<typeof httpRequest> {
+function open({ endpoint, agent }: TransportOptions, options: RequestOptions): ClientRequest {
   if (agent !== null || endpoint.type !== 'https') return httpRequest(options);
   // TLS is loaded only where it is needed, because it slows down the start of every command.
   return process.getBuiltinModule('node:https').request(options);

@@ -11,12 +11,6 @@ export interface PutOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-interface TreeClientOptions {
-  readonly transport: TransportOptions;
-  readonly timeoutMs: number;
-  readonly isPeer: boolean;
-}
-
 /** Loaded lazily, because most commands of musterctl do not need it and start sooner without. */
 const bodies = () => import('./tree-bodies.ts');
 
@@ -26,7 +20,8 @@ const bodies = () => import('./tree-bodies.ts');
  */
 export function treeClient(
   { json }: RequestFunctions,
-  { transport, timeoutMs, isPeer }: TreeClientOptions,
+  transport: TransportOptions,
+  { timeoutMs, isPeer }: { readonly timeoutMs: number; readonly isPeer: boolean },
 ) {
   const explainAge = (error: unknown): never => {
     if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;

@@ -91,10 +91,8 @@ export async function issueFirstServer(
   const { key, machine, now } = server;
   const holder = firstServerIdentity(server, { by: machine.hostname, at: now });
   const servers = machine.address === null ? [] : [serverUrl(machine.address)];
-  return {
-    ...(await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) })),
-    servers,
-  };
+  const issued = await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) });
+  return { ...issued, servers };
 }
 
 /**

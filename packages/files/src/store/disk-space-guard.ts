@@ -63,10 +63,8 @@ export class DiskSpaceGuard {
       );
     }
     // Some file systems, such as btrfs, have no fixed number of inodes, and report none.
-    const freeInodes = Math.max(
-      ffree - Math.min(Math.ceil(files / 100), 1_000) - claimed.inodes,
-      0,
-    );
+    const reservedInodes = Math.min(Math.ceil(files / 100), 1_000);
+    const freeInodes = Math.max(ffree - reservedInodes - claimed.inodes, 0);
     if (files > 0 && need.inodes > freeInodes) {
       throw new FilesNoSpaceError(
         `the files need ${need.inodes} inodes in ${this.#directory}, and ${freeInodes} are free`,

@@ -151,9 +151,7 @@ export class MemoryTreeStore implements TreeStore {
     }
   }
 
-  close(): Promise<void> {
-    return Promise.resolve();
-  }
+  async close(): Promise<void> {}
 
   async #add(
     manifest: Manifest,

@@ -35,7 +35,7 @@ export class ObjectStore {
 
   async findMissing(files: readonly FileEntry[]): Promise<MissingObjects> {
     const corruptFiles: CorruptFile[] = [];
-    const absent = firstOfEach(await this.#absent(files, corruptFiles), objectName);
+    const absent = withoutDuplicates(await this.#absent(files, corruptFiles));
     const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);
     const nowhere = new Set(absentTwins.map(fileContentKey));
     const toFetch = absent.filter((file) => nowhere.delete(fileContentKey(file)));
@@ -64,11 +64,8 @@ export class ObjectStore {
       await this.#disk.withBuffer(async (buffer) => {
         try {
           for (let file = files[index]; file !== undefined; file = files[index]) {
-            const length = Math.min(
-              file.size - offset,
-              bytes.length - taken,
-              buffer.length - taken,
-            );
+            const available = Math.min(bytes.length, buffer.length) - taken;
+            const length = Math.min(file.size - offset, available);
             const isLast = offset + length === file.size;
             if ((length === 0 && !isLast) || parts.length === diskBatchLimits.files) break;
             const piece = bytes.subarray(taken, (taken += length));
@@ -115,12 +112,8 @@ export class ObjectStore {
   ): Promise<void> {
     if (files.length === 0) return;
     const pathOf = (file: FileEntry): string => this.#layout.object(sourceOf(file));
-    await this.write(
-      files,
-      readVerifiedFiles(this.#disk, files, pathOf, onCorrupt),
-      () => true,
-      onWritten,
-    );
+    const content = readVerifiedFiles(this.#disk, files, pathOf, onCorrupt);
+    await this.write(files, content, () => true, onWritten);
   }
 
   /** Sets the mtime of files as if they arrived now. This affects all trees that share them. */
@@ -170,7 +163,7 @@ export class ObjectStore {
   }
 }
 
-function firstOfEach(files: readonly FileEntry[], keyOf: (file: FileEntry) => string): FileEntry[] {
+function withoutDuplicates(files: readonly FileEntry[]): FileEntry[] {
   const seen = new Set<string>();
-  return files.filter((file) => seen.size < seen.add(keyOf(file)).size);
+  return files.filter((file) => seen.size < seen.add(objectName(file)).size);
 }

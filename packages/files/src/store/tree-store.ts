@@ -363,6 +363,4 @@ function notFound(digest: Digest): NotFoundError {
   return new NotFoundError(`this machine does not have the tree ${digest.slice(0, 12)}`);
 }
 
-function nothing(): Promise<void> {
-  return Promise.resolve();
-}
+async function nothing(): Promise<void> {}

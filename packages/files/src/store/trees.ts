@@ -51,21 +51,9 @@ export class TreeFolder {
    * Reads a tree's manifest. Returns null if it is missing or corrupt.
    * @param isOfInterest - can return false to skip the parsing; the result is then null too
    */
-  readManifest(
+  async readManifest(
     digest: Digest,
-    isOfInterest?: (encoded: Buffer) => boolean,
-  ): Promise<Manifest | null> {
-    return this.#read(digest, 'manifest', isOfInterest);
-  }
-
-  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
-  readSuspect(digest: Digest): Promise<Manifest | null> {
-    return this.#read(digest, suspect);
-  }
-
-  async #read(
-    digest: Digest,
-    name: string,
+    name = 'manifest',
     isOfInterest: (encoded: Buffer) => boolean = () => true,
   ): Promise<Manifest | null> {
     const flag = constants.O_RDONLY | constants.O_NOFOLLOW;
@@ -78,6 +66,11 @@ export class TreeFolder {
       if (isCorrupt || hasErrorCode(error, 'ENOENT')) return null;
       throw error;
     }
+  }
+
+  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
+  readSuspect(digest: Digest): Promise<Manifest | null> {
+    return this.readManifest(digest, suspect);
   }
 
   /** Returns the paths that are missing or have the wrong type, and all paths below them. */
@@ -104,12 +97,8 @@ export class TreeFolder {
       corruptFiles.push(corrupt);
       wrong.add(corrupt.file.path);
     };
-    const reading = readVerifiedFiles(
-      this.#disk,
-      files,
-      (file) => pathInTree(home, file),
-      onCorrupt,
-    );
+    const pathOf = (file: FileEntry): string => pathInTree(home, file);
+    const reading = readVerifiedFiles(this.#disk, files, pathOf, onCorrupt);
     while ((await reading.next()).done !== true) signal.throwIfAborted();
     return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
   }
@@ -132,7 +121,7 @@ export class TreeFolder {
       hashes.size > 100 || [...hashes].some((hash) => encoded.includes(hash));
     const sharers: Digest[] = [];
     for (const digest of await this.inState('whole')) {
-      const manifest = await this.readManifest(digest, mayShare);
+      const manifest = await this.readManifest(digest, 'manifest', mayShare);
       const files = fileEntriesOf(manifest?.entries ?? []).filter(({ sha256 }) =>
         hashes.has(sha256),
       );
