@@ -29,13 +29,10 @@ export function planAddressChange(
   const usual = listedCopies(model, unit, circumstances);
   const all = model.kept.has(unit) ? withKept(model, unit, usual) : usual;
   const isDestroyed = all.length === 0 && !model.snapshot.units.has(unit);
+  const handedOver = all.map((each) => withRoutesInHandover(model.snapshot, each));
   const listed = isDestroyed
     ? routesKeptForRename([...(stored?.values() ?? [])], circumstances)
-    : withPermittedRoutes(
-        model.snapshot,
-        unit,
-        all.map((each) => withRoutesInHandover(model.snapshot, each)),
-      );
+    : withPermittedRoutes(model.snapshot, unit, handedOver);
   const machines = new Set(listed.map(({ machine }) => machine));
   const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
   const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));

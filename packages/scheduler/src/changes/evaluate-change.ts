@@ -43,6 +43,8 @@ export interface RollingChangeStatus {
   readonly rollbacks: readonly ChangeMember[];
 }
 
+type GoodFiles = RollingChange['good'];
+
 /** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
 const maxForgiven = 64;
 
@@ -54,7 +56,7 @@ export function evaluateRollingChange(
 ): RollingChangeStatus {
   const { model } = plan;
   const all = changeMembersOf(model, name);
-  const requests = requestsOf(model, all, stored);
+  const requests = requestsOf(model, all.units, stored);
   const isLive = ({ rolling }: Unit): boolean => requests.some(({ id }) => id === rolling?.id);
   const members = {
     units: all.units.filter(isLive),
@@ -114,7 +116,7 @@ function withoutCompleted(
 /** Lists the active requests. A unit's `rolling.id` cannot tell, because it is never cleared. */
 function requestsOf(
   model: Model,
-  { units }: ChangeMembers,
+  units: readonly Unit[],
   stored: RollingChange | null,
 ): RollingRequest[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
@@ -157,10 +159,7 @@ function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Ma
 }
 
 /** Drops rollback targets of kept units, whose file from the backup may be long outdated. */
-function withoutOutdated(
-  { snapshot, kept }: Model,
-  good: RollingChange['good'],
-): RollingChange['good'] {
+function withoutOutdated({ snapshot, kept }: Model, good: GoodFiles): GoodFiles {
   if (kept.size === 0) return good;
   const rest = [...good].filter(([name, hash]) =>
     keptCopiesOf(snapshot, name).every((copy) => copy.hash === hash),
@@ -204,11 +203,8 @@ function hasCause({ snapshot }: Model, { id }: ChangeFailure): boolean {
  * Whether a loss of this machine would still be blamed on the change. A machine that is cut off
  * stays present until its lease expires, so that time is added.
  */
-function isOnTrial(
-  { model, upTimer, options }: PlanState,
-  members: ChangeMembers,
-  id: string,
-): boolean {
+function isOnTrial(plan: PlanState, members: ChangeMembers, id: string): boolean {
+  const { model, upTimer, options } = plan;
   const copy = members.updated.find((each) => each.copy.machine === id)?.copy;
   if (copy === undefined) return false;
   if (!hasReachedDesiredState(model, copy.unit, id)) return true;

@@ -1,37 +1,31 @@
 import type { Glob } from '@muster/core';
+import { addCount } from './counts.ts';
+import { SetsByKey } from './sets-by-key.ts';
 
 /** Finds the items whose glob matches a name, trying only globs whose literal prefix fits. */
 export class GlobIndex<T extends { readonly glob: Glob }> {
   /** The items, grouped by the literal prefix of their glob. */
-  readonly #byStart = new Map<string, Set<T>>();
+  readonly #byStart = new SetsByKey<T>();
   /** For each prefix length, the number of different prefixes with that length. */
   readonly #lengths = new Map<number, number>();
 
   add(item: T): void {
     const start = literalPrefixOf(item.glob);
-    const others = this.#byStart.get(start);
-    if (others !== undefined) {
-      others.add(item);
-      return;
-    }
-    this.#byStart.set(start, new Set([item]));
-    this.#lengths.set(start.length, (this.#lengths.get(start.length) ?? 0) + 1);
+    if (this.#byStart.of(start).size === 0) addCount(this.#lengths, start.length, 1);
+    this.#byStart.set(start, item, true);
   }
 
   delete(item: T): void {
     const start = literalPrefixOf(item.glob);
-    const others = this.#byStart.get(start);
-    if (others?.delete(item) !== true || others.size > 0) return;
-    this.#byStart.delete(start);
-    const left = (this.#lengths.get(start.length) ?? 0) - 1;
-    if (left > 0) this.#lengths.set(start.length, left);
-    else this.#lengths.delete(start.length);
+    if (!this.#byStart.of(start).has(item)) return;
+    this.#byStart.set(start, item, false);
+    if (this.#byStart.of(start).size === 0) addCount(this.#lengths, start.length, -1);
   }
 
   matching(name: string): T[] {
     const found: T[] = [];
     for (const length of this.#lengths.keys()) {
-      for (const item of this.#byStart.get(name.slice(0, length)) ?? []) {
+      for (const item of this.#byStart.of(name.slice(0, length))) {
         if (item.glob.matches(name)) found.push(item);
       }
     }

@@ -1,3 +1,10 @@
+interface Options {
+  /** Whether a name still exists. */
+  readonly exists: (name: string) => boolean;
+  /** How many new names are searched one by one before the list is sorted again. */
+  readonly maxUnsorted?: number;
+}
+
 /** Finds names by prefix. A name that no longer exists may stay until the next sort. */
 export class NamePrefixIndex {
   readonly #exists: (name: string) => boolean;
@@ -7,17 +14,7 @@ export class NamePrefixIndex {
   /** The names of `#sorted` and `#unsorted`. */
   #known = new Set<string>();
 
-  /**
-   * @param exists - whether a name still exists
-   * @param maxUnsorted - how many new names are searched one by one before the list is sorted again
-   */
-  constructor(
-    names: Iterable<string>,
-    {
-      exists,
-      maxUnsorted = 1024,
-    }: { readonly exists: (name: string) => boolean; readonly maxUnsorted?: number },
-  ) {
+  constructor(names: Iterable<string>, { exists, maxUnsorted = 1024 }: Options) {
     this.#exists = exists;
     this.#maxUnsorted = maxUnsorted;
     this.#known = new Set(names);

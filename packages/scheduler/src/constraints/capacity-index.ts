@@ -35,10 +35,7 @@ export class CapacityIndex {
 
   /** Has to be called when a schedulable host, or its capacity, has changed. */
   setSchedulable(schedulable: readonly Host[]): void {
-    this.#freed = Uint32Array.from(
-      schedulable,
-      ({ hostResources }) => hostResources.timesFreed + 1,
-    );
+    this.#freed = Uint32Array.from(schedulable, (host) => host.hostResources.timesFreed + 1);
     this.#kinds.clear();
   }
 
@@ -85,11 +82,8 @@ export class CapacityIndex {
     const known = this.#kinds.get(resourceKey);
     if (known !== undefined) return known;
     if (this.#kinds.size >= maxKinds) this.#kinds.clear();
-    const kind = {
-      refusedAt: new Uint32Array(this.#freed.length),
-      fullAt: -1,
-      cachedReasons: null,
-    };
+    const refusedAt = new Uint32Array(this.#freed.length);
+    const kind = { refusedAt, fullAt: -1, cachedReasons: null };
     this.#kinds.set(resourceKey, kind);
     return kind;
   }

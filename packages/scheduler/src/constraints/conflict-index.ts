@@ -2,6 +2,13 @@ import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
+import { addCount } from '../collections/counts.ts';
+
+/** Finds placed units, by the prefix of their name, and their hosts. `HostIndex` implements it. */
+export interface PlacedUnits {
+  hostsOf(name: string): ReadonlySet<Host>;
+  namesWith(start: string): Iterable<string>;
+}
 
 type Counts = Map<Host, number>;
 
@@ -19,24 +26,15 @@ const initialMaxUses = 1024;
 
 /** Finds the hosts on which a unit would have a conflict. Either side may have the `Conflicts=`. */
 export class ConflictIndex {
-  readonly #hostsOf: (name: string) => ReadonlySet<Host>;
-  readonly #namesWith: (start: string) => Iterable<string>;
+  readonly #placed: PlacedUnits;
   readonly #uses = new Map<string, Use>();
   readonly #index = new GlobIndex<Use>();
   #maxUses = initialMaxUses;
   /** For each unit name, the hosts of the units that have exactly this name in `Conflicts=`. */
   readonly #ownersByName = new Map<string, Counts>();
 
-  /**
-   * @param hostsOf - the hosts on which a unit is placed
-   * @param namesWith - names of placed units with a given prefix
-   */
-  constructor(
-    hostsOf: (name: string) => ReadonlySet<Host>,
-    namesWith: (start: string) => Iterable<string>,
-  ) {
-    this.#hostsOf = hostsOf;
-    this.#namesWith = namesWith;
+  constructor(placed: PlacedUnits) {
+    this.#placed = placed;
   }
 
   /**
@@ -44,8 +42,7 @@ export class ConflictIndex {
    * instead if no host has one, and 'everywhere' if all `hostCount` hosts do.
    */
   against(unit: UnitSpec, hostCount: number): ((host: Host) => boolean) | 'everywhere' | null {
-    const hostSets = this.#conflictingHosts(unit);
-    const nonEmpty = hostSets.filter(({ size }) => size > 0);
+    const nonEmpty = this.#conflictingHosts(unit).filter(({ size }) => size > 0);
     const [only] = nonEmpty;
     if (only === undefined) return null;
     if (nonEmpty.some(({ size }) => size >= hostCount)) return 'everywhere';
@@ -63,7 +60,7 @@ export class ConflictIndex {
 
   #conflictingHosts(unit: UnitSpec): Pick<Counts, 'has' | 'size'>[] {
     const hostSets: Pick<Counts, 'has' | 'size'>[] = unit.conflicts.map((glob) =>
-      glob.literal === null ? this.#use(glob).matched : this.#hostsOf(glob.literal),
+      glob.literal === null ? this.#use(glob).matched : this.#placed.hostsOf(glob.literal),
     );
     for (const use of this.#index.matching(unit.name)) hostSets.push(use.owners);
     const owners = this.#ownersByName.get(unit.name);
@@ -72,15 +69,15 @@ export class ConflictIndex {
   }
 
   unitAdded(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) count(use.matched, host, 1);
-    for (const glob of unit.conflicts) count(this.#ownersOf(glob), host, 1);
+    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, 1);
+    for (const glob of unit.conflicts) addCount(this.#ownersOf(glob), host, 1);
   }
 
   unitRemoved(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) count(use.matched, host, -1);
+    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, -1);
     for (const glob of unit.conflicts) {
       const owners = this.#ownersOf(glob);
-      count(owners, host, -1);
+      addCount(owners, host, -1);
       if (owners.size === 0 && glob.literal !== null) this.#ownersByName.delete(glob.literal);
     }
   }
@@ -97,9 +94,9 @@ export class ConflictIndex {
     if (known !== undefined) return known;
     if (this.#uses.size >= this.#maxUses) this.#removeUnused();
     const use: Use = { glob, owners: new Map(), matched: new Map() };
-    for (const name of this.#namesWith(literalPrefixOf(glob))) {
+    for (const name of this.#placed.namesWith(literalPrefixOf(glob))) {
       if (!glob.matches(name)) continue;
-      for (const host of this.#hostsOf(name)) count(use.matched, host, 1);
+      for (const host of this.#placed.hostsOf(name)) addCount(use.matched, host, 1);
     }
     this.#uses.set(glob.pattern, use);
     this.#index.add(use);
@@ -114,10 +111,4 @@ export class ConflictIndex {
     }
     this.#maxUses = Math.max(initialMaxUses, 2 * this.#uses.size);
   }
-}
-
-function count<T>(counts: Map<T, number>, of: T, by: 1 | -1): void {
-  const now = (counts.get(of) ?? 0) + by;
-  if (now === 0) counts.delete(of);
-  else counts.set(of, now);
 }

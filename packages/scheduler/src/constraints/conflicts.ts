@@ -14,35 +14,31 @@ export function findUnitConflict(
   host: Host,
   counts: (other: UnitSpec) => boolean = () => true,
 ): PlacementRefusal | null {
-  const conflictingGlob = ({ name }: UnitSpec, by: UnitSpec): Glob | undefined =>
-    by.conflicts.find((glob) => glob.matches(name));
   const owner = firstByName(host.withConflicts.keys(), (name) => {
     const other = host.withConflicts.get(name);
-    return (
-      other !== undefined &&
-      name !== unit.name &&
-      counts(other) &&
-      conflictingGlob(unit, other) !== undefined
-    );
+    if (other === undefined || name === unit.name) return false;
+    return counts(other) && conflictPattern(other, unit) !== undefined;
   });
-  const other = owner === undefined ? undefined : host.withConflicts.get(owner);
-  if (other !== undefined) {
-    const pattern = conflictingGlob(unit, other)?.pattern ?? '';
-    return refusalBlaming(other.name, `is there and has Conflicts=${pattern}`);
+  if (owner !== undefined) {
+    const pattern = conflictPattern(host.withConflicts.get(owner), unit) ?? '';
+    return refusalBlaming(owner, `is there and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
     // Only a pattern with wildcards has to be compared with every unit.
     const names = glob.literal === null ? host.placed.keys() : [glob.literal];
     const matching = firstByName(names, (name) => {
-      const placedUnit = host.placed.get(name);
-      return (
-        placedUnit !== undefined && name !== unit.name && counts(placedUnit) && glob.matches(name)
-      );
+      const other = host.placed.get(name);
+      return other !== undefined && name !== unit.name && counts(other) && glob.matches(name);
     });
     if (matching !== undefined)
       return refusalBlaming(matching, `is there and matches Conflicts=${glob.pattern}`);
   }
   return null;
+}
+
+/** Returns the pattern in the `Conflicts=` of `owner` that matches the unit. */
+function conflictPattern(owner: UnitSpec | undefined, { name }: UnitSpec): string | undefined {
+  return owner?.conflicts.find((glob) => glob.matches(name))?.pattern;
 }
 
 /** Returns the alphabetically first name that passes, so that messages are deterministic. */
@@ -59,14 +55,12 @@ export function firstByName(
 
 /** Describes a conflict with a unit that is terminating on the machine. Null if there is none. */
 function conflictEndingOn(unit: UnitSpec, host: Host): PlacementRefusal | null {
-  const conflictingGlob = (by: UnitSpec | undefined): Glob | undefined =>
-    by?.conflicts.find((glob) => glob.matches(unit.name));
   const owner = firstByName(host.terminatingWithConflicts.keys(), (name) => {
     if (name === unit.name || host.placed.has(name)) return false;
-    return conflictingGlob(host.terminatingWithConflicts.get(name)) !== undefined;
+    return conflictPattern(host.terminatingWithConflicts.get(name), unit) !== undefined;
   });
   if (owner !== undefined) {
-    const pattern = conflictingGlob(host.terminatingWithConflicts.get(owner))?.pattern ?? '';
+    const pattern = conflictPattern(host.terminatingWithConflicts.get(owner), unit) ?? '';
     return refusalBlaming(owner, `runs there still and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {

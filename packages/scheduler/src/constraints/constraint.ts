@@ -9,10 +9,11 @@ import type { ReplacementGraph } from './replacement-graph.ts';
 export interface ConstraintContext {
   readonly snapshot: ClusterSnapshot;
   readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'unmatched'>;
+  /** Which units replace which others by `Replaces=`. */
   readonly replacements: ReplacementGraph;
   /** Units with readable files, by name. */
   readonly specs: ReadonlyMap<string, UnitSpec>;
-  /** Machines that are present, by id. */
+  /** Machines that are present, by id, including those whose musterd was stopped. */
   readonly hosts: ReadonlyMap<string, Host>;
   readonly index: {
     readonly conflicts: ConflictIndex;

@@ -44,12 +44,8 @@ function isGoingBack({ moves }: ClusterSnapshot, name: string, machine: string):
 }
 
 /** Whether the unit was just evicted from this machine for a failure. It may then come back. */
-function hasJustFailed(
-  { assignments, placements }: ClusterSnapshot,
-  name: string,
-  machine: string,
-): boolean {
-  const all = [...(assignments.get(name)?.values() ?? [])];
+function hasJustFailed(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
+  const all = [...(snapshot.assignments.get(name)?.values() ?? [])];
   if (all.some(({ isLeaving }) => isLeaving !== true)) return false;
-  return placements.get(name)?.failures?.machines.at(-1) === machine;
+  return snapshot.placements.get(name)?.failures?.machines.at(-1) === machine;
 }

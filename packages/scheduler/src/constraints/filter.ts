@@ -1,7 +1,7 @@
 import type { PlacementRefusal } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { autoPortConstraint } from './chosen-ports.ts';
+import { autoPortConstraint } from './ports.ts';
 import { conflictsConstraint } from './conflicts.ts';
 import { cordonConstraint } from './cordon.ts';
 import type { Constraint, ConstraintContext } from './constraint.ts';

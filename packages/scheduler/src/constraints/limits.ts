@@ -25,11 +25,8 @@ function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): 
 }
 
 /** These reasons only prevent placement. A running unit is safe: its file contains the sandbox. */
-function placementBlocker(
-  { confinedIn }: UnitSpec,
-  { id }: Host,
-  snapshot: ClusterSnapshot,
-): string | null {
+function placementBlocker(unit: UnitSpec, { id }: Host, snapshot: ClusterSnapshot): string | null {
+  const { confinedIn } = unit;
   if (confinedIn === undefined) return null;
   if (projectLimitsIn(snapshot).get(confinedIn) === null)
     return `the limits of ${confinedIn} cannot be read: mend their record with etcdctl`;

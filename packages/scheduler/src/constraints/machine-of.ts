@@ -21,9 +21,8 @@ function missingPeerReason(
     return unit.requirements.machineOf.includes(peer) ? { reason } : { reason, blockedBy: peer };
   }
   const unmatched = affinity.unmatched(unit);
-  return unmatched === null
-    ? null
-    : { reason: `MachineOf=${unmatched} matches no unit that is to run` };
+  if (unmatched === null) return null;
+  return { reason: `MachineOf=${unmatched} matches no unit that is to run` };
 }
 
 /** Returns an eviction reason if a `MachineOf=` peer of the unit is on another machine. */
@@ -35,9 +34,8 @@ function separatedPeerReason(
   const separated = context.affinity
     .of(unit.name)
     .find((peer) => isElsewhere(context, peer, host) && movesToPeer(context, unit, { peer, host }));
-  return separated === undefined
-    ? null
-    : `${affinityPhrase(unit, separated)} is on another machine`;
+  if (separated === undefined) return null;
+  return `${affinityPhrase(unit, separated)} is on another machine`;
 }
 
 /**
@@ -64,11 +62,8 @@ function movesToPeer(
 }
 
 /** Whether a unit is assigned to other machines, present or absent, but not to this one. */
-function isElsewhere(
-  { index, hosts, snapshot }: ConstraintContext,
-  name: string,
-  host: Host,
-): boolean {
+function isElsewhere(context: ConstraintContext, name: string, host: Host): boolean {
+  const { index, hosts, snapshot } = context;
   const holders = index.hostsOf(name);
   if (holders.has(host)) return false;
   if (holders.size > 0) return true;

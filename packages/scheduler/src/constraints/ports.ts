@@ -3,10 +3,11 @@ import type { PortClaim } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import type { ConstraintContext } from './constraint.ts';
+import type { Constraint, ConstraintContext } from './constraint.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
 import { reportedState } from '../hosts/unit-status.ts';
 import { describePortConflict, findPortConflict, hasPort } from '../hosts/host-resources.ts';
+import { autoPortRange } from '@muster/core/routes';
 
 /**
  * Returns an eviction reason if another unit on the host uses the same port. The unit that is up
@@ -43,3 +44,25 @@ export function isUpWithPort(
   const ran = readResourceConsumer(name, model.snapshot.files.get(state.hash));
   return ran === null ? null : hasPort(ran.requirements.resources, claim);
 }
+
+/**
+ * Rejects a machine on which `Ports=auto` gave a running copy one of this unit's fixed ports.
+ * Global units and units that are already there are exempt: the agent delays them and says why.
+ */
+export const autoPortConstraint: Constraint = {
+  reject: ({ name, confinedIn, requirements: { resources, isGlobal } }, host, model) => {
+    if (resources === null || isGlobal || host.placed.has(name)) return null;
+    for (const { protocol, port } of resources.ports) {
+      const isInRange = port >= autoPortRange.first && port <= autoPortRange.last;
+      // A confined project uses the same port range for fixed and automatic ports.
+      if (protocol !== 'tcp' || (!isInRange && confinedIn === undefined)) continue;
+      for (const other of host.placed.keys()) {
+        const state = reportedState(model, other, host.id);
+        if (state?.port !== port || isDown(state)) continue;
+        const reason = `${other} has port ${port} through Ports=auto until it is stopped`;
+        return { reason, blockedBy: other };
+      }
+    }
+    return null;
+  },
+};

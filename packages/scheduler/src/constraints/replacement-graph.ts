@@ -1,6 +1,7 @@
 import { parseUnitName, stronglyConnectedComponents } from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
+import { SetsByKey } from '../collections/sets-by-key.ts';
 
 /**
  * The graph of `Replaces=`: a replaced unit has to leave its machine. `Replaces=` has no effect
@@ -12,7 +13,7 @@ export class ReplacementGraph {
   /** The groups of units that replace each other, sorted. */
   readonly cycles: readonly (readonly string[])[];
   /** For each unit name, the units that have exactly this name in `Replaces=`. */
-  readonly #byName = new Map<string, UnitSpec[]>();
+  readonly #byName = new SetsByKey<UnitSpec>();
   /** For each pattern, the units that have it in `Replaces=`. */
   readonly #byGlob = new Map<string, { readonly glob: Glob; readonly users: UnitSpec[] }>();
   /** Maps each unit that is in a cycle to that cycle. */
@@ -54,7 +55,7 @@ export class ReplacementGraph {
   }
 
   #findReplacersOf(unit: string): readonly UnitSpec[] {
-    const found = new Set(this.#byName.get(unit));
+    const found = new Set(this.#byName.of(unit));
     for (const { glob, users } of this.#byGlob.values()) {
       if (glob.matches(unit)) for (const user of users) found.add(user);
     }
@@ -62,12 +63,7 @@ export class ReplacementGraph {
   }
 
   #add(glob: Glob, replacer: UnitSpec): void {
-    if (glob.literal !== null) {
-      const users = this.#byName.get(glob.literal);
-      if (users === undefined) this.#byName.set(glob.literal, [replacer]);
-      else users.push(replacer);
-      return;
-    }
+    if (glob.literal !== null) return this.#byName.set(glob.literal, replacer, true);
     const entry = this.#byGlob.get(glob.pattern);
     if (entry === undefined) this.#byGlob.set(glob.pattern, { glob, users: [replacer] });
     else entry.users.push(replacer);

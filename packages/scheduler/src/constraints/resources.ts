@@ -31,16 +31,9 @@ export function missingResources(
 }
 
 /** A quick check for a lack of resources. After false, `missingResources` has to decide. */
-export function isHostTooFull(
-  { name, requirements: { resources } }: UnitSpec,
-  host: Host,
-): boolean {
-  const { hostResources } = host;
-  return (
-    resources !== null &&
-    !hostResources.allocations.has(name) &&
-    lacksResources(hostResources, resources)
-  );
+export function isHostTooFull({ name, requirements }: UnitSpec, { hostResources }: Host): boolean {
+  if (requirements.resources === null || hostResources.allocations.has(name)) return false;
+  return lacksResources(hostResources, requirements.resources);
 }
 
 /**

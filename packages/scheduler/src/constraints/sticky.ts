@@ -39,10 +39,8 @@ function predecessorRefusal(
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
  * unit that has just become sticky has no home record yet, so its assigned machine counts.
  */
-export function stickyHomeOf(
-  snapshot: ClusterSnapshot,
-  { name, requirements }: UnitSpec,
-): string | null {
+export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
+  const { name, requirements } = unit;
   if (!requirements.isSticky) return null;
   const stored = snapshot.homes.get(name);
   if (stored !== undefined) return stored.machine;

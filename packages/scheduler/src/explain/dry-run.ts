@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, PlacementChange } from '@muster/core';
 import { forgottenMachines } from '../liveness/brake.ts';
-import type { Plan, UnplacedUnit } from '../placement/plan.ts';
+import type { Plan, PlanOptions, UnplacedUnit } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
@@ -25,33 +25,22 @@ export interface DryRun {
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 export const maxDryRunReasons = 32;
 
-/**
- * Plans a snapshot without writing anything. Pure.
- * @param relocations - from the previous plan, if there was one
- * @param checkAllFor - units for which all machines are checked if they cannot be placed
- */
+/** Plans a snapshot without writing anything. Pure. */
 export function dryRun(
   snapshot: ClusterSnapshot,
   cache: UnitSpecCache,
-  {
-    relocations = new Map(),
-    checkAllFor = new Set(),
-  }: {
-    readonly relocations?: Plan['relocations'];
-    readonly checkAllFor?: ReadonlySet<string>;
-  } = {},
+  options: Pick<PlanOptions, 'relocations' | 'checkAllFor'> = {},
 ): DryRun {
   const model = buildModel(snapshot, cache);
-  const held = heldBack(snapshot, model.absent);
+  const held = heldBack(model);
   const gone = [...model.absent].filter((machine) => !held.has(machine));
   const plan = planPlacements(model, {
     now: 0,
     absentSince: new Map(gone.map((machine) => [machine, 0])),
     certainAfterMs: 0,
     forgotten: forgottenMachines(model),
-    relocations,
     maxReasons: maxDryRunReasons,
-    checkAllFor,
+    ...options,
   });
   return {
     model,
@@ -62,10 +51,7 @@ export function dryRun(
   };
 }
 
-function heldBack(
-  { brake, losses }: ClusterSnapshot,
-  absent: ReadonlySet<string>,
-): ReadonlySet<string> {
+function heldBack({ snapshot: { brake, losses }, absent }: Model): ReadonlySet<string> {
   if (brake?.isOn !== true) return new Set();
   return new Set([...absent].filter((id) => brake.machines.includes(id) && !losses.has(id)));
 }

@@ -18,6 +18,7 @@ import { isDrainAwaitingHealth } from '../moves/successors.ts';
 import { isStarting } from '../reboots/staying-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
+import type { MoveOptions } from '../moves/decide-move.ts';
 
 const unhealthyReason =
   'both copies fail their check, and the old one gets the requests until the new one has passed; --force stops it';
@@ -77,7 +78,7 @@ function explainHost(
   const budget = new DisruptionBudget(model, busy);
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
   const atWork = new Set(jobs.filter((job) => isJobRunning(model, job)).map(({ unit }) => unit));
-  const options = { isForced, budget: readOnlyBudget(budget), busy, isTarget: () => true };
+  const options = { isForced, budget: readOnlyBudget(budget), busy };
   const departures = affinityGroupsOn(model, host)
     .filter((group) => !group.some(({ name }) => found.has(name)))
     .map((group) => decideMove(model, group, host, options));
@@ -140,7 +141,6 @@ export function explainMove(
     ? withUserMove(model, { units: group.map((each) => each.name), from: from.id, to: machine })
     : model;
   const departure = decideMove(asked, group, from, {
-    isForced: false,
     // A move that a user requests ignores `MaxUnavailable=`.
     budget: { refusal: () => null, spend: () => undefined },
     busy: movingUnits(model.snapshot),
@@ -148,13 +148,8 @@ export function explainMove(
   });
   if (departure.type !== 'goes') return departure.reason;
   const units = departure.group.map((each) => each.name);
-  return {
-    units,
-    from: from.id,
-    to: machine,
-    order: departure.order,
-    ...initialMoveFields(model, { units, from: from.id }),
-  };
+  const move = { units, from: from.id, to: machine, order: departure.order };
+  return { ...move, ...initialMoveFields(model, move) };
 }
 
 function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' | 'to'>): Model {
@@ -195,19 +190,11 @@ export function explainTurns(
 }
 
 /** Returns why a unit cannot get its new file on another machine, or null if it can. */
-function noOtherPlace(
-  model: Model,
-  name: string,
-  budget: Pick<DisruptionBudget, 'refusal' | 'spend'>,
-): string | null {
+function noOtherPlace(model: Model, name: string, budget: MoveOptions['budget']): string | null {
   const from = hostOfHolder(model, name);
   const unit = model.pending.get(name);
   if (from === undefined || unit === undefined) return null;
-  const departure = decideMove(model, updatedAffinityGroupOf(model, unit, from), from, {
-    isForced: false,
-    budget,
-    busy: movingUnits(model.snapshot),
-    isTarget: () => true,
-  });
+  const group = updatedAffinityGroupOf(model, unit, from);
+  const departure = decideMove(model, group, from, { budget, busy: movingUnits(model.snapshot) });
   return departure.type === 'stays' || departure.type === 'held' ? departure.reason : null;
 }

@@ -43,13 +43,8 @@ export function explainWaiting(
   const isAvailable = (name: string, machine: string): boolean =>
     hasReachedDesiredState(model, name, machine);
   const blockers = findTurnBlockers({ model, activeMoves: moving, turns, isAvailable });
-  const situation = {
-    model,
-    outcome,
-    moving,
-    turns,
-    budget: new DisruptionBudget(model, new Set()),
-  };
+  const budget = new DisruptionBudget(model, new Set());
+  const situation = { model, outcome, moving, turns, budget };
   // The units of a group share one blocker object, so each is explained only once.
   const evaluated = new Map<TurnBlocker, WaitReason>();
   return new Map(
@@ -132,14 +127,8 @@ function explainMoveBlocker(situation: Situation, name: string, why: string): Wa
     if (found !== null) for (const down of budget.downWith(member.name)) refused.add(down);
     return found;
   };
-  const departure = model.index.tentatively(() =>
-    decideMove(model, group, from, {
-      isForced: false,
-      budget: { refusal, spend: () => undefined },
-      busy: moving,
-      isTarget: () => true,
-    }),
-  );
+  const options = { budget: { refusal, spend: () => undefined }, busy: moving };
+  const departure = model.index.tentatively(() => decideMove(model, group, from, options));
   if (departure.type === 'goes') return underWay;
   const reason = `${why}, but ${departure.reason}`;
   if (departure.type === 'waits')

@@ -13,7 +13,6 @@ import {
 } from '@muster/core';
 import type {
   Assignment,
-  ClusterSnapshot,
   Explanation,
   MachineVerdict,
   PendingUnit,
@@ -33,15 +32,11 @@ import { storedFailuresOf } from '../placement/failures.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
-export function explainUnit(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  name: string,
-): Explanation | null {
-  const { unreadableUnits } = outcome.model;
+export function explainUnit(outcome: DryRun, name: string): Explanation | null {
+  const { snapshot, unreadableUnits } = outcome.model;
   const unit = snapshot.units.get(name);
   const corrupt = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
-  const places = assignmentVerdicts(outcome, snapshot, name);
+  const places = assignmentVerdicts(outcome, name);
   const stored = { unit: name, notes: [], machines: byMachine(places) };
   if (corrupt !== undefined) {
     const reason = `${corrupt}; it is left exactly as it is`;
@@ -58,24 +53,20 @@ export function explainUnit(
     const reason = `nobody wants it: ${unit.origin.by} has it inactive`;
     return { ...stored, status: 'inactive', reason };
   }
-  return explainWanted(outcome, snapshot, { unit, places });
+  return explainWanted(outcome, unit, places);
 }
 
-function explainWanted(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  { unit, places }: { readonly unit: Unit; readonly places: readonly MachineVerdict[] },
-): Explanation {
+function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): Explanation {
   const { name } = unit;
   const spec = outcome.model.specs.get(name);
   const others = spec === undefined ? [] : otherPlaces(outcome, spec, places);
   const machines = byMachine([...places, ...others]);
   const holders = machines.filter(({ verdict }) => verdict === 'holds');
   const isGlobal = spec?.requirements.isGlobal === true;
-  const notes = notesOn(outcome, snapshot, { unit, spec: spec ?? null, holders });
+  const notes = notesOn(outcome, unit, holders);
   const [holder] = holders;
   if (holder === undefined) {
-    const { reason } = pendingReason(outcome, snapshot, { name, places });
+    const { reason } = pendingReason(outcome, name, places);
     return { unit: name, status: 'pending', reason, notes, machines };
   }
   const reason = isGlobal
@@ -90,9 +81,10 @@ function explainWanted(
  */
 export function pendingReason(
   { held, unplaced, model }: DryRun,
-  { brake, leader }: ClusterSnapshot,
-  { name, places }: { readonly name: string; readonly places: readonly MachineVerdict[] },
+  name: string,
+  places: readonly MachineVerdict[],
 ): Pick<PendingUnit, 'code' | 'reason'> {
+  const { brake, leader } = model.snapshot;
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
   const spec = model.specs.get(name);
@@ -126,11 +118,9 @@ function placingReason(gone: string, taker: string | undefined): string {
 }
 
 /** Returns a verdict for each machine that has, or is about to get, an assignment of the unit. */
-export function assignmentVerdicts(
-  { model, plan, changes, unplaced }: DryRun,
-  snapshot: ClusterSnapshot,
-  name: string,
-): MachineVerdict[] {
+export function assignmentVerdicts(outcome: DryRun, name: string): MachineVerdict[] {
+  const { model, plan, changes, unplaced } = outcome;
+  const { snapshot } = model;
   const change = changes.get(name) ?? null;
   // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
   const isRenamed = dataPredecessorsOf(snapshot, name).length > 0;
@@ -141,12 +131,10 @@ export function assignmentVerdicts(
     const isAbsent = model.absent.has(machine);
     const leaving = isAbsent ? null : leavingReason(stored, change);
     if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
-    if (role === 'successor')
-      return {
-        machine,
-        verdict: 'takes',
-        reason: `${stored.reason}: it gets image and files first`,
-      };
+    if (role === 'successor') {
+      const reason = `${stored.reason}: it gets image and files first`;
+      return { machine, verdict: 'takes', reason };
+    }
     if (role === 'released') {
       const reason = `${stored.reason}: a copy runs on until it is up elsewhere`;
       return { machine, verdict: 'released', reason };
@@ -189,9 +177,7 @@ function otherPlaces(
   );
   const others: MachineVerdict[] = [...model.unreadableMachines]
     .filter((machine) => !known.has(machine))
-    .map((machine) => {
-      return { machine, verdict: 'unreadable', reason: 'its record does not parse' };
-    });
+    .map((machine) => ({ machine, verdict: 'unreadable', reason: 'its record does not parse' }));
   for (const host of model.hosts.values()) {
     if (known.has(host.id)) continue;
     if (!isSchedulable(host)) {
@@ -213,19 +199,9 @@ function ableReason(host: Host): string {
   return `it could run there as well${load === null ? '' : ` (${load})`}`;
 }
 
-function notesOn(
-  { model, plan }: DryRun,
-  snapshot: ClusterSnapshot,
-  {
-    unit,
-    spec,
-    holders,
-  }: {
-    readonly unit: Unit;
-    readonly spec: UnitSpec | null;
-    readonly holders: readonly MachineVerdict[];
-  },
-): string[] {
+function notesOn({ model, plan }: DryRun, unit: Unit, holders: MachineVerdict[]): string[] {
+  const { snapshot } = model;
+  const spec = model.specs.get(unit.name) ?? null;
   const notes: string[] = [];
   for (const { machine } of holders) {
     const failure = spec && failureNote(model, spec, machine);
@@ -264,11 +240,7 @@ function notesOn(
 }
 
 /** Says how a rolling change would restart a copy that is up. */
-function wayNotes(
-  model: DryRun['model'],
-  spec: UnitSpec,
-  [holder]: readonly MachineVerdict[],
-): string[] {
+function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly MachineVerdict[]): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
   const way = chooseRestartStrategy(model, model.pending.get(spec.name) ?? spec, host);
@@ -283,11 +255,8 @@ function byMachine(verdicts: readonly MachineVerdict[]): MachineVerdict[] {
 }
 
 /** Says in one sentence what happens to a unit that has failed on its machine, or returns null. */
-function failureNote(
-  model: Model,
-  { name, requirements }: UnitSpec,
-  machine: string,
-): string | null {
+function failureNote(model: Model, spec: UnitSpec, machine: string): string | null {
+  const { name, requirements } = spec;
   const state = upToDateState(model, name, machine);
   // systemd is still trying, or `Reschedule=` does not apply because there was no error.
   if (state === null || (state.problem === null && !isDown(state))) return null;

@@ -34,6 +34,7 @@ export function createExplainer(): Explainer {
     results.set(snapshot, fresh);
     return fresh;
   };
+  const modelOf = (snapshot: ClusterSnapshot): Model => buildModel(snapshot, of(snapshot).specs);
   const outcomeOf = (snapshot: ClusterSnapshot): DryRun => {
     const cached = of(snapshot);
     const known = cached.outcome?.deref();
@@ -47,26 +48,24 @@ export function createExplainer(): Explainer {
       const known = outcomeOf(snapshot);
       const asked = known.unplaced.get(unit)?.machines.length ?? 0;
       if (asked < maxDryRunReasons || asked === known.model.schedulable.length)
-        return explainUnit(known, snapshot, unit);
+        return explainUnit(known, unit);
       const { specs } = of(snapshot);
-      return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), snapshot, unit);
+      return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), unit);
     },
     pending: (snapshot) => {
       const find = (): PendingUnit[] => {
         const units = unitsWithoutMachine(snapshot);
-        return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), snapshot, units);
+        return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), units);
       };
       return (of(snapshot).pending ??= find());
     },
-    reboots: (snapshot, now) => explainReboots(buildModel(snapshot, of(snapshot).specs), now),
-    rebalance: (snapshot) => planRebalance(buildModel(snapshot, of(snapshot).specs)),
-    turns: (snapshot, units) => explainTurns(buildModel(snapshot, of(snapshot).specs), units),
+    reboots: (snapshot, now) => explainReboots(modelOf(snapshot), now),
+    rebalance: (snapshot) => planRebalance(modelOf(snapshot)),
+    turns: (snapshot, units) => explainTurns(modelOf(snapshot), units),
     waiting: (snapshot, units) =>
-      explainWaiting(buildModel(snapshot, of(snapshot).specs), units, () => outcomeOf(snapshot)),
-    drain: (snapshot, machine, isForced) =>
-      explainDrain(buildModel(snapshot, of(snapshot).specs), machine, isForced),
-    move: (snapshot, unit, machine) =>
-      explainMove(buildModel(snapshot, of(snapshot).specs), unit, machine),
+      explainWaiting(modelOf(snapshot), units, () => outcomeOf(snapshot)),
+    drain: (snapshot, machine, isForced) => explainDrain(modelOf(snapshot), machine, isForced),
+    move: (snapshot, unit, machine) => explainMove(modelOf(snapshot), unit, machine),
     preview: (snapshot, request) => previewUnits(snapshot, request, new Map(of(snapshot).specs)),
   };
 }
@@ -84,10 +83,8 @@ function explainReboots(
     givenUp: [],
     tried: new Set<string>(),
   };
-  return new Map(
-    decideReboots(context).map(({ id, task, next, why }) => [
-      id,
-      { why, isWaiting: (next ?? task).state === 'waiting' },
-    ]),
-  );
+  const reboots = decideReboots(context).map(({ id, task, next, why }) => {
+    return [id, { why, isWaiting: (next ?? task).state === 'waiting' }] as const;
+  });
+  return new Map(reboots);
 }

@@ -7,39 +7,29 @@ import { isWanted } from '../hosts/unit-status.ts';
 
 /** Lists the wanted units that are on no present machine. This needs no dry run. */
 export function unitsWithoutMachine(snapshot: ClusterSnapshot): Unit[] {
-  const found: Unit[] = [];
-  for (const unit of snapshot.units.values()) {
-    if (!isWanted(unit) || isAssigned(snapshot, unit.name)) continue;
-    found.push(unit);
-  }
-  return found;
+  const units = [...snapshot.units.values()];
+  return units.filter((unit) => isWanted(unit) && !isAssigned(snapshot, unit.name));
 }
 
 function isAssigned({ assignments, machines }: ClusterSnapshot, name: string): boolean {
-  const byMachine = assignments.get(name);
-  if (byMachine === undefined) return false;
-  for (const stored of byMachine.values()) {
+  for (const stored of assignments.get(name)?.values() ?? []) {
     if (isHolder(stored) && machines.has(stored.machine)) return true;
   }
   return false;
 }
 
 /** Returns a short reason for each of these units that really has no machine, sorted by unit. */
-export function pendingUnits(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  units: readonly Unit[],
-): PendingUnit[] {
+export function pendingUnits(outcome: DryRun, units: readonly Unit[]): PendingUnit[] {
   const { unreadableUnits } = outcome.model;
   const pending: PendingUnit[] = [];
   for (const { name } of units) {
-    const places = assignmentVerdicts(outcome, snapshot, name);
+    const places = assignmentVerdicts(outcome, name);
     if (places.some(({ verdict }) => verdict === 'holds')) continue;
     const machine = places.find(({ verdict }) => verdict === 'absent')?.machine ?? null;
     const problem = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
     const { code, reason } =
       problem === undefined
-        ? pendingReason(outcome, snapshot, { name, places })
+        ? pendingReason(outcome, name, places)
         : { code: 'unreadable' as const, reason: problem };
     pending.push({ unit: name, machine, code, reason: withRefusals(outcome, name, reason) });
   }

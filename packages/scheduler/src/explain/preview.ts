@@ -5,7 +5,6 @@ import type {
   Explainer,
   Explanation,
   MachineVerdict,
-  Placement,
   PlacementChange,
   PlacementPreview,
   RestartStrategy,
@@ -29,12 +28,6 @@ type PreviewRequest = Parameters<Explainer['preview']>[1];
 /** The simulation stops after this many plans. A cluster normally settles in fewer. */
 const maxPlans = 12;
 
-/** A cluster in which everything that was decided has been carried out. */
-interface SettledCluster {
-  readonly snapshot: ClusterSnapshot;
-  readonly outcome: DryRun;
-}
-
 /**
  * Predicts what would happen if these units were stored and others destroyed. It simulates the
  * leader and the agents on a copy of the cluster until nothing changes any more. Pure.
@@ -44,29 +37,21 @@ export function previewUnits(
   request: PreviewRequest,
   cache: UnitSpecCache,
 ): PlacementPreview {
-  const { destroyed, destroyedLater = [] } = request;
-  const names = new Set([
-    ...request.units.map(({ name }) => name),
-    ...destroyed,
-    ...destroyedLater,
-  ]);
+  const { units, destroyed, destroyedLater = [], rolling = [] } = request;
+  const names = new Set([...units.map(({ name }) => name), ...destroyed, ...destroyedLater]);
   const present = withoutEnding(snapshot);
   const before = runUntilSettled(present, cache, new Set());
   const changed = runUntilSettled(withUnits(present, request), cache, names);
-  const { moved, ways } = simulateRollingMoves(
-    changed.outcome.model,
-    snapshot,
-    request.rolling ?? [],
-  );
+  const { moved, ways } = simulateRollingMoves(changed.model, snapshot, rolling);
   const last = { units: [], files: new Map(), destroyed: destroyedLater };
   const after =
     moved === null && destroyedLater.length === 0
       ? changed
-      : runUntilSettled(withUnits(moved ?? changed.snapshot, last), cache, names);
+      : runUntilSettled(withUnits(moved ?? changed.model.snapshot, last), cache, names);
   return {
-    units: request.units.flatMap(({ name }) => {
-      const explanation = explainUnit(after.outcome, after.snapshot, name);
-      return explanation === null ? [] : [markNewMachines(explanation, snapshot, name)];
+    units: units.flatMap(({ name }) => {
+      const explanation = explainUnit(after, name);
+      return explanation === null ? [] : [markNewMachines(explanation, snapshot)];
     }),
     others: sideEffects(before, after, names),
     ...(ways.size === 0 ? {} : { ways }),
@@ -107,14 +92,16 @@ function runUntilSettled(
   snapshot: ClusterSnapshot,
   cache: UnitSpecCache,
   checkAllFor: ReadonlySet<string>,
-): SettledCluster {
-  let now = snapshot;
-  let outcome = dryRun(now, cache, { checkAllFor });
+): DryRun {
+  let outcome = dryRun(snapshot, cache, { checkAllFor });
   for (let plans = 1; plans < maxPlans && outcome.plan.changes.length > 0; plans += 1) {
-    now = carryOut(now, outcome.plan.changes);
-    outcome = dryRun(now, cache, { relocations: outcome.plan.relocations, checkAllFor });
+    const { changes, relocations } = outcome.plan;
+    outcome = dryRun(carryOut(outcome.model.snapshot, changes), cache, {
+      relocations,
+      checkAllFor,
+    });
   }
-  return { snapshot: now, outcome };
+  return outcome;
 }
 
 /** Returns the snapshot as it would be after the changes are written and all stops are done. */
@@ -123,14 +110,13 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
   const placements = new Map(snapshot.placements);
   const states = new Map(snapshot.states);
   const homes = new Map(snapshot.homes);
+  const modRevision = snapshot.revision + 1;
   for (const { unit, assign, withdraw, placement, home } of changes) {
     if (home === null) homes.delete(unit);
-    else if (home !== undefined)
-      homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
+    else if (home !== undefined) homes.set(unit, { ...home, unit, modRevision });
     const byMachine = new Map(snapshot.assignments.get(unit));
     for (const { machine } of withdraw) byMachine.delete(machine);
-    for (const each of assign)
-      byMachine.set(each.machine, { ...each, modRevision: snapshot.revision + 1 });
+    for (const each of assign) byMachine.set(each.machine, { ...each, modRevision });
     for (const stored of byMachine.values()) {
       if (stored.isLeaving === true) byMachine.delete(stored.machine);
     }
@@ -141,22 +127,15 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
       return hash === undefined ? [] : [[machine, { ...state, hash }] as const];
     });
     setOrDelete(states, unit, new Map(reported));
-    const kept = placement && placementWithout(placement, byMachine, snapshot.revision);
-    if (kept === null) placements.delete(unit);
-    else placements.set(unit, kept);
+    if (placement === null) placements.delete(unit);
+    else {
+      const machines = placement.machines.filter(({ machine }) => byMachine.has(machine));
+      placements.set(unit, { ...placement, machines, modRevision });
+    }
   }
   const runs = new Map(snapshot.runs);
   for (const change of changes) if (change.runs !== undefined) runs.set(change.unit, change.runs);
   return { ...snapshot, assignments, placements, states, homes, runs };
-}
-
-function placementWithout(
-  placement: Omit<Placement, 'modRevision'>,
-  byMachine: ReadonlyMap<string, Assignment>,
-  revision: number,
-): Placement {
-  const machines = placement.machines.filter(({ machine }) => byMachine.has(machine));
-  return { ...placement, machines, modRevision: revision + 1 };
 }
 
 function setOrDelete<T>(
@@ -169,12 +148,8 @@ function setOrDelete<T>(
 }
 
 /** Distinguishes machines that would get the unit from those that already have it. */
-function markNewMachines(
-  explanation: Explanation,
-  { assignments }: ClusterSnapshot,
-  name: string,
-): Explanation {
-  const current = assignments.get(name);
+function markNewMachines(explanation: Explanation, { assignments }: ClusterSnapshot): Explanation {
+  const current = assignments.get(explanation.unit);
   const isNew = ({ machine, verdict }: MachineVerdict): boolean => {
     const stored = current?.get(machine);
     return verdict === 'holds' && (stored === undefined || !isHolder(stored));
@@ -185,15 +160,10 @@ function markNewMachines(
   return { ...explanation, machines };
 }
 
-function sideEffects(
-  before: SettledCluster,
-  after: SettledCluster,
-  requested: ReadonlySet<string>,
-): PlacementSideEffect[] {
-  const names = new Set([
-    ...before.snapshot.assignments.keys(),
-    ...after.snapshot.assignments.keys(),
-  ]);
+function sideEffects(before: DryRun, after: DryRun, requested: Set<string>): PlacementSideEffect[] {
+  const names = new Set(
+    [before, after].flatMap(({ model }) => [...model.snapshot.assignments.keys()]),
+  );
   const effects: PlacementSideEffect[] = [];
   for (const name of names) {
     if (requested.has(name)) continue;
@@ -204,7 +174,7 @@ function sideEffects(
     const takes = [...is.keys()].filter((machine) => !was.has(machine)).sort();
     const reason =
       (takes[0] === undefined ? undefined : is.get(takes[0])) ??
-      after.outcome.unplaced.get(name)?.reason ??
+      after.unplaced.get(name)?.reason ??
       'it is not wanted there any more';
     effects.push({ unit: name, leaves, takes, reason });
   }
@@ -212,11 +182,8 @@ function sideEffects(
 }
 
 /** Maps each machine that holds the unit to the reason of its assignment. */
-function placesOf(
-  { snapshot: { assignments } }: SettledCluster,
-  name: string,
-): Map<string, string> {
-  const stored = [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
+function placesOf({ model }: DryRun, name: string): Map<string, string> {
+  const stored = [...(model.snapshot.assignments.get(name)?.values() ?? [])].filter(isHolder);
   return new Map(stored.map(({ machine, reason }) => [machine, reason]));
 }
 
@@ -249,7 +216,7 @@ function simulateRollingMoves(
     const group = affinityGroupOf(model, unit, from);
     if (moveOrderFor(group) !== 'successor-first') continue;
     for (const each of group) removeUnit(from, each.name);
-    const to = findMoveTarget(model, group, { from, isTarget: () => true });
+    const to = findMoveTarget(model, group, from);
     for (const each of group) {
       addUnit(to ?? from, each);
       const stored = model.snapshot.assignments.get(each.name)?.get(from.id);

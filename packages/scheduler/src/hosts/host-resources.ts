@@ -87,12 +87,9 @@ export function allocate(
   if (resources === null) reasons.delete(reason);
   else reasons.set(reason, resources);
   if (before !== undefined) removeAllocation(hostResources, before);
-  if (reasons.size > 0)
-    addAllocation(hostResources, {
-      unit: name,
-      reasons,
-      amounts: maxAmounts(hostResources, reasons),
-    });
+  if (reasons.size === 0) return;
+  const amounts = maxAmounts(hostResources, reasons);
+  addAllocation(hostResources, { unit: name, reasons, amounts });
 }
 
 export function deallocate(hostResources: HostResources, reason: Reason, name: string): void {
@@ -156,7 +153,11 @@ export function resourceShortage(
     const free = freeFor(hostResources, need.kind, name, without);
     if (wanted > free) return describeShortage(hostResources, { need, wanted, free });
   }
-  return missingCpu(hostResources, resources);
+  const missing = firstMissingCpu(hostResources, resources);
+  if (missing === undefined) return null;
+  const option = resources.allowedCpus?.option ?? '';
+  const list = hostResources.cpus?.list ?? '';
+  return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
 }
 
 function freeFor(
@@ -219,17 +220,6 @@ function describeShortage(
   return { reason: `${wants} ${show(Math.max(0, free), 'down')} of ${all} left`, scarce: option };
 }
 
-function missingCpu(
-  hostResources: HostResources,
-  resources: UnitResources,
-): PlacementRefusal | null {
-  const missing = firstMissingCpu(hostResources, resources);
-  if (missing === undefined) return null;
-  const option = resources.allowedCpus?.option ?? '';
-  const list = hostResources.cpus?.list ?? '';
-  return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
-}
-
 function firstMissingCpu(
   { cpus }: HostResources,
   { allowedCpus }: UnitResources,
@@ -238,21 +228,18 @@ function firstMissingCpu(
   return allowedCpus.numbers.find((cpu) => !cpus.numbers.has(cpu));
 }
 
-/**
- * Finds another unit that uses a port which this unit needs. Null if all ports are free.
- * @param without - units that will have left before the unit arrives
- * @param counts - whether a unit that has the port is a conflict
- */
+interface PortSearch {
+  /** Units that will have left before the unit arrives. */
+  readonly without?: ReadonlySet<string>;
+  /** Whether a unit that has the port is a conflict. */
+  readonly counts?: (other: string, claim: PortClaim) => boolean;
+}
+
+/** Finds another unit that uses a port which this unit needs. Null if all ports are free. */
 export function findPortConflict(
   hostResources: HostResources,
   { name, requirements: { resources } }: ResourceConsumer,
-  {
-    without = noUnits,
-    counts = () => true,
-  }: {
-    readonly without?: ReadonlySet<string>;
-    readonly counts?: (other: string, claim: PortClaim) => boolean;
-  } = {},
+  { without = noUnits, counts = () => true }: PortSearch = {},
 ): { readonly by: string; readonly claim: PortClaim } | null {
   if (resources === null) return null;
   for (const claim of resources.ports) {

@@ -187,12 +187,9 @@ export function emptyHost(
 }
 
 /** Recomputes all allocations for a new capacity, because some are percentages of it. */
-export function rebuildHostResources(
-  { capacity }: Machine,
-  { hostResources }: Host,
-): HostResources {
+export function rebuildHostResources({ capacity }: Machine, host: Host): HostResources {
   const fresh = createHostResources(capacity);
-  for (const { unit, reasons } of hostResources.allocations.values()) {
+  for (const { unit, reasons } of host.hostResources.allocations.values()) {
     for (const [reason, resources] of reasons) {
       allocate(fresh, reason, { name: unit, requirements: { resources } });
     }

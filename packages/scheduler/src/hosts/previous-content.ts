@@ -11,10 +11,10 @@ export function readResourceConsumer(
   name: string,
   text: string | undefined,
 ): ResourceConsumer | null {
+  if (text === undefined) return null;
   // Fast path: most units reserve nothing, and their files need not be parsed.
-  if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text)) {
-    return text === undefined ? null : { name, requirements: { resources: null } };
-  }
+  if (!/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text))
+    return { name, requirements: { resources: null } };
   const file = tryParseUnitFile(text);
   return file && { name, requirements: parseRequirements(file, name).requirements };
 }

@@ -27,14 +27,8 @@ export function countMoves(
   snapshot: ClusterSnapshot,
 ): Pick<PlanCounts, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
   const { maintenance: records, machines } = snapshot;
-  const maintenance = new Map([
-    ['cordoned', 0],
-    ['draining', 0],
-    ['drained', 0],
-    ['waiting', 0],
-    ['rebooting', 0],
-    ['checking', 0],
-  ]);
+  const states = ['cordoned', 'draining', 'drained', 'waiting', 'rebooting', 'checking'];
+  const maintenance = new Map(states.map((state) => [state, 0]));
   let rebootProblems = 0;
   let rebootsNeeded = 0;
   for (const { system } of machines.values()) if (system?.rebootNeed === 'yes') rebootsNeeded += 1;

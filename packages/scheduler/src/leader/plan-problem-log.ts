@@ -1,6 +1,5 @@
 import type { Log } from '@muster/core';
-import type { UnplacedUnit } from '../placement/plan.ts';
-import type { Plan } from '../placement/plan.ts';
+import type { Plan, UnplacedUnit } from '../placement/plan.ts';
 
 /** An unplaced unit, a unit without attempts left, or a `Replaces=` cycle. */
 type Problem = UnplacedUnit | Plan['exhausted'][number] | { readonly units: readonly string[] };

@@ -137,10 +137,8 @@ const maxAgeMs = 5_000;
 /** Probes the members of etcd in the background, so that a dead one does not block a pass. */
 class EtcdMemberProbe {
   readonly #context: TermContext;
-  #last: { readonly members: readonly EtcdMember[] | null; readonly askedAt: number } = {
-    members: null,
-    askedAt: -Infinity,
-  };
+  #members: readonly EtcdMember[] | null = null;
+  #askedAt = -Infinity;
   #isAsking = false;
 
   constructor(context: TermContext) {
@@ -150,9 +148,9 @@ class EtcdMemberProbe {
   /** Returns the latest result, or null if it is stale, and starts a new probe if one is due. */
   latest(): readonly EtcdMember[] | null {
     const now = this.#context.clock.monotonic();
-    const { members, askedAt } = this.#last;
-    if (!this.#isAsking && now - askedAt >= probeEveryMs) void this.#ask(now);
-    return now - askedAt <= maxAgeMs ? members : null;
+    const ageMs = now - this.#askedAt;
+    if (!this.#isAsking && ageMs >= probeEveryMs) void this.#ask(now);
+    return ageMs <= maxAgeMs ? this.#members : null;
   }
 
   async #ask(askedAt: number): Promise<void> {
@@ -161,7 +159,8 @@ class EtcdMemberProbe {
       this.#context.log.debug({ err }, 'cannot list the members of etcd');
       return null;
     });
-    this.#last = { members: members ?? null, askedAt };
+    this.#members = members ?? null;
+    this.#askedAt = askedAt;
     this.#isAsking = false;
   }
 }

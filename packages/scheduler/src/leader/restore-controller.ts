@@ -76,11 +76,8 @@ export class RestoreController {
       (name) => planAddressChange(model, name, circumstances) ?? [],
     );
     // Write the routes of kept units first, because proxies use the records once the hold ends.
-    const { writes } = planRouteHosts(
-      snapshot,
-      new Set([...snapshot.units.keys(), ...kept]),
-      addresses,
-    );
+    const names = new Set([...snapshot.units.keys(), ...kept]);
+    const { writes } = planRouteHosts(snapshot, names, addresses);
     for (const record of writes)
       await leadership.writeRoute(record.host, record, record.modRevision);
     if (writes.length > 0) return undefined;

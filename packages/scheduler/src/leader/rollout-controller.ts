@@ -45,10 +45,8 @@ export class RolloutController {
         }
       } catch (err) {
         const why = String(err);
-        log[why === failure?.why ? 'debug' : 'warn'](
-          { err, project: name },
-          'a rollout failed, will try again',
-        );
+        const level = why === failure?.why ? 'debug' : 'warn';
+        log[level]({ err, project: name }, 'a rollout failed, will try again');
         this.#failures.set(name, { why, retryAt: clock.monotonic() + retryMs });
       }
       wakeAt = Math.min(wakeAt, this.#failures.get(name)?.retryAt ?? Infinity);

@@ -135,15 +135,14 @@ export class Term {
 
   /** Runs all background duties of a leader until the term ends. */
   async run(): Promise<void> {
-    const { view, leadership, clock, log, signal, whileLeading } = this.#context;
+    const { view, leadership, signal, whileLeading } = this.#context;
     const { compactMs } = this.#shared;
     const unsubscribe = view.onChange(() => this.#loop.kick());
-    const duties = [
+    await Promise.all([
       whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
       this.#loop.run(signal),
-      new GarbageCollector({ view, leadership, clock, log, compactMs }).run(signal),
-    ];
-    await Promise.all(duties);
+      new GarbageCollector({ ...this.#context, compactMs }).run(signal),
+    ]);
     unsubscribe();
   }
 
@@ -174,7 +173,7 @@ export class Term {
 
     // Keepers come first, because ending a loss removes the record that says why one is replaced.
     await this.#keepers.write(decided.keepers);
-    await writeBrakeAndLosses(context, decided, revisions.brake);
+    await writeBrakeAndLosses(context, brake, decided.endedLosses, revisions.brake);
     await this.#timers.write(decided.timers);
     // The plan depends on the records of rolling changes and moves, so it is dropped without them.
     if (!(await writeRollingChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
@@ -274,7 +273,7 @@ export class Term {
       maxReasons,
       maxChanges: this.#maxChanges,
     };
-    const plan = this.#selfCheck.checked(this.#planner, { model, options });
+    const plan = this.#selfCheck.checked(this.#planner, model, options);
     const { relocations, observedConditions, arrivals } = plan;
     this.#previous = { relocations, observedConditions, arrivals };
     if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;

@@ -94,11 +94,8 @@ export async function writeRebalanceRecord(
   if (step === null) return true;
   const record = step.type === 'write' ? step.record : null;
   const result = await leadership.writeRebalance(record, expect);
-  await waitUntilVisible(
-    clock,
-    signal,
-    () => (view.snapshot().rebalance?.modRevision ?? 0) !== expect,
-  );
+  const revision = (): Revision => view.snapshot().rebalance?.modRevision ?? 0;
+  await waitUntilVisible(clock, signal, () => revision() !== expect);
   if (result !== 'committed') return false;
   if (record === null) log.info({}, 'the rebalance is over');
   else if (record.end?.type === 'failed') log.warn({ ...record }, 'the rebalance has failed');
@@ -109,10 +106,8 @@ export async function writeRebalanceRecord(
 /** Writes the `brake` record if it has changed, and removes obsolete loss records. */
 export async function writeBrakeAndLosses(
   { leadership, clock, log }: TermContext,
-  {
-    brake: record,
-    endedLosses,
-  }: { brake: ReturnType<typeof nextBrakeRecord>; endedLosses: readonly MachineLoss[] },
+  record: ReturnType<typeof nextBrakeRecord>,
+  endedLosses: readonly MachineLoss[],
   recordRevision: Revision,
 ): Promise<void> {
   if (record !== null) {

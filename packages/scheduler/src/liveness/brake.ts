@@ -113,11 +113,8 @@ function holdsMovables(model: Model, machine: string): boolean {
   return false;
 }
 
-function isMovableFrom(
-  { snapshot, specs, unreadableUnits }: Model,
-  name: string,
-  machine: string,
-): boolean {
+function isMovableFrom(model: Model, name: string, machine: string): boolean {
+  const { snapshot, specs, unreadableUnits } = model;
   const requirements = specs.get(name)?.requirements;
   const isWanted = (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
   if (requirements === undefined || unreadableUnits.has(name) || !isWanted) return false;
@@ -170,11 +167,8 @@ function releaseReason(
 }
 
 /** Returns the obsolete loss records: their machine is back, or has no assignments any more. */
-export function obsoleteLossRecords({
-  snapshot,
-  unreadableMachines,
-  assigned,
-}: Model): MachineLoss[] {
+export function obsoleteLossRecords(model: Model): MachineLoss[] {
+  const { snapshot, unreadableMachines, assigned } = model;
   const { losses, machines } = snapshot;
   return [...losses.values()].filter(
     ({ machine: id }) => machines.has(id) || (!unreadableMachines.has(id) && !assigned.has(id)),

@@ -1,16 +1,14 @@
-import type { Clock, Log, MachineLeases, StoreConnectivity } from '@muster/core';
+import type { StoreConnectivity } from '@muster/core';
 import { updateAbsences } from './absence.ts';
 import type { AbsenceTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
 import type { BrakeDecision, BrakeInput, BrakeReleaseDelay } from './brake.ts';
 import type { Model } from '../model/model.ts';
 import { LeaseCheck } from './lease-check.ts';
+import type { LeaseCheckOptions } from './lease-check.ts';
 
-export interface FailureDetectorOptions {
+export interface FailureDetectorOptions extends LeaseCheckOptions {
   readonly contact: StoreConnectivity;
-  readonly leases: MachineLeases;
-  readonly clock: Clock;
-  readonly log: Log;
   /**
    * The TTL of machine leases. An absence counts only after etcd has been reachable for longer than
    * this, because after an outage of etcd healthy machines may be absent too.
@@ -81,25 +79,14 @@ export class FailureDetector {
     const matureMs = machineTtlMs + absenceMarginMs;
     const { losses } = model.snapshot;
     const shutDown = new Set([...absent].filter((id) => losses.get(id)?.hasShutDown === true));
-    const absentSince = updateAbsences(this.#absentSince, {
-      absent,
-      shutDown,
-      now,
-      contactSince,
-      matureMs,
-    });
+    const absences = { absent, shutDown, now, contactSince, matureMs };
+    const absentSince = updateAbsences(this.#absentSince, absences);
     this.#absentSince = absentSince;
     const isMature = absentSince.size === absent.size;
     // No record changes when an absence becomes long enough, so a timer has to start the check.
     const wakeAt = isMature ? null : (contactSince ?? now) + matureMs;
-    return {
-      model,
-      now,
-      absentSince,
-      isMature,
-      wakeAt,
-      input: readBrakeInput(model, absentSince),
-    };
+    const input = readBrakeInput(model, absentSince);
+    return { model, now, absentSince, isMature, wakeAt, input };
   }
 
   #decide(

@@ -2,7 +2,7 @@ import type { Clock, LeaseAge, Log, MachineLeases } from '@muster/core';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
 import type { BrakeInput } from './brake.ts';
 
-interface LeaseCheckOptions {
+export interface LeaseCheckOptions {
   readonly leases: MachineLeases;
   readonly clock: Clock;
   readonly log: Log;

@@ -57,10 +57,9 @@ function namedBy({ specs, pending }: Contents, { unit, hash }: Copy): readonly N
 /** Returns the credentials for which the copy still has to be restarted. */
 export function newerCredentials(contents: Contents, copy: Assignment): string[] {
   const { credentials } = contents.snapshot;
+  const known = copy.credentialRevision ?? 0;
   return namedBy(contents, copy).flatMap(({ name, isImported }) =>
-    credentialRestartRevision(credentials.get(name), isImported) > (copy.credentialRevision ?? 0)
-      ? name
-      : [],
+    credentialRestartRevision(credentials.get(name), isImported) > known ? name : [],
   );
 }
 
@@ -76,8 +75,6 @@ export function latestCredentialRevision(contents: Contents, copy: Copy): Revisi
 export function latestChangeRevision(contents: Contents, name: string): Revision {
   const unit = contents.snapshot.units.get(name);
   if (unit === undefined) return 0;
-  return Math.max(
-    unit.modRevision,
-    latestCredentialRevision(contents, { unit: name, hash: unit.hash }),
-  );
+  const copy = { unit: name, hash: unit.hash };
+  return Math.max(unit.modRevision, latestCredentialRevision(contents, copy));
 }

@@ -3,7 +3,8 @@ import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host, HostChangeListener } from '../hosts/host.ts';
 import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
-import type { HostIndex } from './host-index.ts';
+import { addCount } from '../collections/counts.ts';
+import type { PlacedUnits } from '../constraints/conflict-index.ts';
 
 /** How many units of one group each host has. */
 class GroupCount {
@@ -28,7 +29,7 @@ class GroupCount {
     const counts = new Map<string, number>();
     for (const [host, units] of this.#byHost) {
       const value = metadataValue(host.metadata, key);
-      if (value !== undefined) change(counts, value, units);
+      if (value !== undefined) addCount(counts, value, units);
     }
     this.#byKey.set(key, counts);
     return counts;
@@ -49,12 +50,12 @@ class GroupCount {
 
   change(host: Host, by: number): void {
     const before = this.on(host);
-    if (before > 0) change(this.#machines, before, -1);
-    if (before + by > 0) change(this.#machines, before + by, 1);
-    change(this.#byHost, host, by);
+    if (before > 0) addCount(this.#machines, before, -1);
+    if (before + by > 0) addCount(this.#machines, before + by, 1);
+    addCount(this.#byHost, host, by);
     for (const [key, counts] of this.#byKey) {
       const value = metadataValue(host.metadata, key);
-      if (value !== undefined) change(counts, value, by);
+      if (value !== undefined) addCount(counts, value, by);
     }
   }
 }
@@ -81,18 +82,15 @@ const maxPatterns = 4096;
  */
 export class GroupCounts implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
   readonly #hosts: ReadonlyMap<string, Host>;
-  readonly #placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>;
+  readonly #placed: PlacedUnits;
   /** The counts for each template. Null until they are first needed. */
   #templates: Map<string, GroupCount> | null = null;
   /** The groups by their joined patterns, least recently used first. */
   readonly #patterns = new Map<string, PatternGroup>();
   readonly #index = new GlobIndex<GroupPattern>();
 
-  /**
-   * @param hosts - a live map. A host has to be empty when it is added.
-   * @param placed - finds placed units and their hosts
-   */
-  constructor(hosts: ReadonlyMap<string, Host>, placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>) {
+  /** @param hosts - a live map. A host has to be empty when it is added. */
+  constructor(hosts: ReadonlyMap<string, Host>, placed: PlacedUnits) {
     this.#hosts = hosts;
     this.#placed = placed;
   }
@@ -100,9 +98,9 @@ export class GroupCounts implements Pick<HostChangeListener, 'unitAdded' | 'unit
   /** Counts the instances of a template. An empty result is not kept up to date, so ask again. */
   ofTemplate(template: string): GroupCount {
     if (this.#templates === null) {
-      const templates = new Map<string, GroupCount>();
-      this.#templates = templates;
-      this.#forEach((host, unit) => countInstance(templates, { host, unit, by: 1 }));
+      this.#templates = new Map();
+      for (const host of this.#hosts.values())
+        for (const unit of host.placed.values()) countInstance(this.#templates, host, unit, 1);
     }
     return this.#templates.get(template) ?? new GroupCount();
   }
@@ -155,23 +153,19 @@ export class GroupCounts implements Pick<HostChangeListener, 'unitAdded' | 'unit
   }
 
   #change(host: Host, unit: UnitSpec, by: 1 | -1): void {
-    if (this.#templates !== null) countInstance(this.#templates, { host, unit, by });
+    if (this.#templates !== null) countInstance(this.#templates, host, unit, by);
     if (this.#patterns.size === 0) return;
     const found = this.#index.matching(unit.name);
     // A unit that matches several patterns of a group counts once.
     for (const group of new Set(found.map((each) => each.group))) group.change(host, by);
   }
-
-  #forEach(visit: (host: Host, unit: UnitSpec) => void): void {
-    for (const host of this.#hosts.values()) {
-      for (const unit of host.placed.values()) visit(host, unit);
-    }
-  }
 }
 
 function countInstance(
   templates: Map<string, GroupCount>,
-  { host, unit, by }: { host: Host; unit: UnitSpec; by: 1 | -1 },
+  host: Host,
+  unit: UnitSpec,
+  by: 1 | -1,
 ): void {
   const template = templateOf(unit.name);
   if (template === null) return;
@@ -179,10 +173,4 @@ function countInstance(
   known.change(host, by);
   if (known.isEmpty) templates.delete(template);
   else templates.set(template, known);
-}
-
-function change<T>(counts: Map<T, number>, of: T, by: number): void {
-  const now = (counts.get(of) ?? 0) + by;
-  if (now === 0) counts.delete(of);
-  else counts.set(of, now);
 }

@@ -9,8 +9,17 @@ import { NamePrefixIndex } from '../collections/name-prefix-index.ts';
 import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
 import { isSchedulable } from '../hosts/host.ts';
+import { SetsByKey } from '../collections/sets-by-key.ts';
 
 type Mismatches = readonly (PlacementRefusal & { readonly machine: string })[];
+
+/** What narrows or widens the search of `mayTake`. */
+interface Search {
+  /** Units that have to be on the host already. */
+  readonly follows?: readonly string[];
+  /** Hosts where the unit has an allocation, so that the caches do not apply. */
+  readonly usedHosts?: ReadonlySet<Host>;
+}
 
 /** The caches are cleared at this size. An entry may cost a byte for each machine. */
 const maxKinds = 1024;
@@ -21,15 +30,12 @@ const maxKinds = 1024;
  * of their changes, and it can undo those: see `tentatively`.
  */
 export class HostIndex implements HostChangeListener {
-  readonly conflicts = new ConflictIndex(
-    (name) => this.hostsOf(name),
-    (start) => this.namesWith(start),
-  );
+  readonly conflicts = new ConflictIndex(this);
   #schedulable: readonly Host[] = [];
   #hostCount = 0;
   #order = new HostsByLoad([], () => 0);
   readonly #capacity = new CapacityIndex();
-  readonly #hostsByUnit = new Map<string, Set<Host>>();
+  readonly #hostsByUnit = new SetsByKey<Host>();
   /** A prefix index of the keys of `#hostsByUnit`. Null until it is first needed. */
   #names: NamePrefixIndex | null = null;
   /** For each `machineKey`, a 1 at the rank of each suitable host. Empty if no host suits. */
@@ -68,21 +74,19 @@ export class HostIndex implements HostChangeListener {
     this.#byId.clear();
     for (const host of schedulable) {
       for (const id of new Set([host.id, host.id.slice(0, 8)])) {
-        const known = this.#byId.get(id);
-        if (known === undefined) this.#byId.set(id, [host]);
-        else known.push(host);
+        this.#byId.set(id, [...(this.#byId.get(id) ?? []), host]);
       }
     }
   }
 
   /** The hosts on which the unit belongs, in no particular order. */
   hostsOf(name: string): ReadonlySet<Host> {
-    return this.#hostsByUnit.get(name) ?? noHosts;
+    return this.#hostsByUnit.of(name);
   }
 
   /** Names of placed units with this prefix. Some may not be placed any more. */
   namesWith(start: string): Iterable<string> {
-    const hostsByUnit = this.#hostsByUnit;
+    const hostsByUnit = this.#hostsByUnit.sets;
     this.#names ??= new NamePrefixIndex(hostsByUnit.keys(), {
       exists: (name) => hostsByUnit.has(name),
     });
@@ -92,16 +96,8 @@ export class HostIndex implements HostChangeListener {
   /**
    * Yields the candidate hosts for a unit, by load and then by id. No host that can take the unit
    * is left out, but the caller still has to check each.
-   * @param follows - units that have to be on the host already
-   * @param usedHosts - hosts where the unit has an allocation, so that the caches do not apply
    */
-  *mayTake(
-    unit: UnitSpec,
-    {
-      follows = [],
-      usedHosts = noHosts,
-    }: { readonly follows?: readonly string[]; readonly usedHosts?: ReadonlySet<Host> } = {},
-  ): Generator<Host> {
+  *mayTake(unit: UnitSpec, { follows = [], usedHosts = noHosts }: Search = {}): Generator<Host> {
     const { machineId } = unit.requirements;
     const only = this.#onlyHostsFor(machineId, follows);
     if (only !== null) {
@@ -229,19 +225,14 @@ export class HostIndex implements HostChangeListener {
   }
 
   unitAdded(host: Host, unit: UnitSpec): void {
-    const known = this.#hostsByUnit.get(unit.name);
-    if (known === undefined) {
-      this.#hostsByUnit.set(unit.name, new Set([host]));
-      this.#names?.add(unit.name);
-    } else known.add(host);
+    this.#hostsByUnit.set(unit.name, host, true);
+    this.#names?.add(unit.name);
     this.conflicts.unitAdded(host, unit);
     this.resourcesChanged(host);
   }
 
   unitRemoved(host: Host, unit: UnitSpec): void {
-    const known = this.#hostsByUnit.get(unit.name);
-    known?.delete(host);
-    if (known?.size === 0) this.#hostsByUnit.delete(unit.name);
+    this.#hostsByUnit.set(unit.name, host, false);
     this.conflicts.unitRemoved(host, unit);
     this.resourcesChanged(host);
   }

@@ -1,18 +1,13 @@
 import type { ConstraintContext } from '../constraints/constraint.ts';
-import type { ClusterSnapshot } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { HostIndex } from './host-index.ts';
 import type { AffinityGraph } from '../constraints/affinity-graph.ts';
-import type { ReplacementGraph } from '../constraints/replacement-graph.ts';
 import type { GroupCounts } from './group-counts.ts';
 import type { CredentialIndex } from './credential-index.ts';
 
 /** The cluster as one plan sees it: the snapshot and what is derived from it. */
 export interface Model extends ConstraintContext {
-  readonly snapshot: ClusterSnapshot;
-  /** Machines that are present, by id, including those whose musterd was stopped. */
-  readonly hosts: ReadonlyMap<string, Host>;
   /** Hosts that take new units, sorted by id. */
   readonly schedulable: readonly Host[];
   readonly index: HostIndex;
@@ -29,15 +24,11 @@ export interface Model extends ConstraintContext {
   readonly unreadableMachines: ReadonlySet<string>;
   /** The names of the units assigned to each machine, present or absent. */
   readonly assigned: ReadonlyMap<string, ReadonlySet<string>>;
-  /** Units with readable files, by name. */
-  readonly specs: ReadonlyMap<string, UnitSpec>;
   /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
   readonly groupCounts: GroupCounts;
   /** The graph of `MachineOf=`: which units have to share a machine with which others. */
   readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
-  /** Which units replace which others by `Replaces=`. */
-  readonly replacements: ReplacementGraph;
   /**
    * The new specs of units with copies that wait for their turn in a rolling change. `specs` has
    * the old ones until then.

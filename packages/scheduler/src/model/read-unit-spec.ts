@@ -26,19 +26,15 @@ export function readUnitSpec(
   { files }: ClusterSnapshot,
   cache: UnitSpecCache,
 ): UnitSpec | string {
-  const text = files.get(unit.hash);
-  if (text === undefined) return `its unit file ${unit.hash} is not stored`;
-  const known = cache.get(unit.name);
-  if (known?.hash === unit.hash && known.createRevision === unit.createRevision) return known;
+  const { name, hash, createRevision } = unit;
+  const text = files.get(hash);
+  if (text === undefined) return `its unit file ${hash} is not stored`;
+  const known = cache.get(name);
+  if (known?.hash === hash && known.createRevision === createRevision) return known;
   const content = sharedContent(unit, text);
   if (typeof content === 'string') return content;
-  const spec = {
-    name: unit.name,
-    hash: unit.hash,
-    createRevision: unit.createRevision,
-    ...content,
-  };
-  cache.set(unit.name, spec);
+  const spec = { name, hash, createRevision, ...content };
+  cache.set(name, spec);
   return spec;
 }
 
@@ -66,12 +62,12 @@ function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content
 function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   try {
     const file = parseUnitFile(text);
-    const read = parseRequirements(file, unit.name);
-    const { requirements, problems, disregarded } = read;
+    const { requirements, problems, disregarded } = parseRequirements(file, unit.name);
     const problem = problems.find((each) => !disregarded.includes(each));
     if (problem !== undefined) return problem;
     const machineKey = machineRequirementsKey(requirements);
-    const ports = reachablePorts(unit.name, requirements.resources);
+    const { resources } = requirements;
+    const ports = reachablePorts(unit.name, resources);
     // A template never runs, so it has no data and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);
     const named = !isTemplate && mayNameCredentials(text) ? namedCredentials(file, unit.name) : [];
@@ -81,10 +77,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
       conflicts: requirements.conflicts.map(compileGlob),
       replaces: requirements.replaces.map(compileGlob),
       machineKey,
-      resourceKey:
-        requirements.resources === null
-          ? null
-          : `${machineKey} ${JSON.stringify(requirements.resources)}`,
+      resourceKey: resources === null ? null : `${machineKey} ${JSON.stringify(resources)}`,
       endsWhenDone: mayEndNormally(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
       ...(ports.length === 0 && requirements.routes === undefined ? {} : { ports }),

@@ -50,13 +50,9 @@ export function hasCopyAwaitingTurn(unit: Unit, records: ClusterSnapshot): boole
  * Returns the assignments that show which file the unit has, preferring holders on present
  * machines.
  */
-function copiesOf(
-  { name }: Unit,
-  { assignments, machines }: ClusterSnapshot,
-): readonly Assignment[] {
-  const stored = [...(assignments.get(name)?.values() ?? [])].filter(
-    ({ role }) => role !== 'successor',
-  );
+function copiesOf({ name }: Unit, { assignments, machines }: ClusterSnapshot): Assignment[] {
+  const all = [...(assignments.get(name)?.values() ?? [])];
+  const stored = all.filter(({ role }) => role !== 'successor');
   const holders = stored.filter(isHolder);
   const present = holders.filter(({ machine }) => machines.has(machine));
   return [present, holders, stored].find((each) => each.length > 0) ?? [];

@@ -1,12 +1,10 @@
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
 import { ReversePreferences } from './reverse-preferences.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveGroup } from './move-group.ts';
-import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
-import { rejectionReason } from '../constraints/filter.ts';
+import { candidateHostsFor, unitOrGroupRejection } from '../selection/group-filter.ts';
 import { storedFailuresOf } from '../placement/failures.ts';
 import {
   bestHost,
@@ -73,13 +71,9 @@ interface MovePath {
   readonly to: Host;
 }
 
-export function simulateMove(
-  state: RebalanceState,
-  group: MoveGroup,
-  { from, to }: MovePath,
-): void {
-  removeGroup(state, group, from);
-  addGroup(state, group, to);
+export function simulateMove(state: RebalanceState, group: MoveGroup, path: MovePath): void {
+  removeGroup(state, group, path.from);
+  addGroup(state, group, path.to);
 }
 
 /** Whether one of these units has placement preferences, or is the subject of another unit's. */
@@ -89,22 +83,14 @@ export function hasPreferences({ reversePreferences }: RebalanceState, group: Mo
   );
 }
 
-function removeGroup(
-  { reversePreferences }: RebalanceState,
-  group: readonly UnitSpec[],
-  host: Host,
-): void {
+function removeGroup({ reversePreferences }: RebalanceState, group: MoveGroup, host: Host): void {
   for (const unit of group) {
     removeUnit(host, unit.name);
     reversePreferences.unitRemoved(unit, host);
   }
 }
 
-function addGroup(
-  { reversePreferences }: RebalanceState,
-  group: readonly UnitSpec[],
-  host: Host,
-): void {
+function addGroup({ reversePreferences }: RebalanceState, group: MoveGroup, host: Host): void {
   for (const unit of group) {
     addUnit(host, unit);
     reversePreferences.unitAdded(unit, host);
@@ -144,31 +130,25 @@ function mayTake(model: Model, group: MoveGroup, host: Host): boolean {
   const hasFailed = group.some(
     ({ name }) => storedFailuresOf(model, name)?.machines.includes(host.id) === true,
   );
-  if (hasFailed) return false;
-  const [unit, ...others] = group;
-  const refused =
-    others.length === 0
-      ? rejectionReason({ model }, unit, host)
-      : groupRejectionReason({ model }, group, host);
-  return refused === null;
+  return !hasFailed && unitOrGroupRejection({ model }, group, host) === null;
 }
 
 /**
  * Scores a host for the whole group, including other units' preferences about its members. The host
  * must not have any unit of the group.
  */
-function groupScorer({ model, reversePreferences }: RebalanceState, group: MoveGroup): HostScorer {
+function groupScorer(state: RebalanceState, group: MoveGroup): HostScorer {
+  const { model, reversePreferences } = state;
   const scorers = group.map((unit) => ({ unit, scorer: scorerFor(model, { unit }) }));
   const last = group.at(-1);
   const costOn = (host: Host): HostScorer['optimum'] => {
     const costs = scorers.map(({ unit, scorer }) => {
       const cost = together(scorer.of(host), reversePreferences.cost(unit, host));
       // Place the unit for now, so that the scores of the remaining members take it into account.
-      if (unit !== last) addGroup({ model, reversePreferences }, [unit], host);
+      if (unit !== last) addGroup(state, [unit], host);
       return cost;
     });
-    for (const unit of group)
-      if (unit !== last) removeGroup({ model, reversePreferences }, [unit], host);
+    for (const unit of group) if (unit !== last) removeGroup(state, [unit], host);
     return sum(costs);
   };
   const load = loadScorer(model.snapshot);

@@ -1,7 +1,7 @@
 import { activityOf, isActive, isHolder, summarizeRefusals, updateGroupOf } from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
-import { evictionReason, rejectionReason } from '../constraints/filter.ts';
+import { evictionReason } from '../constraints/filter.ts';
 import { missingResources } from '../constraints/resources.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
@@ -15,12 +15,15 @@ import {
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { pendingSpecForMove } from '../model/rolling-units.ts';
-import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
-import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
-import { bestHost, scorerFor } from '../selection/score.ts';
-import type { DisruptionBudget } from './disruption-budget.ts';
+import {
+  candidateHostsFor,
+  groupRejectionReason,
+  unitOrGroupRejection,
+} from '../selection/group-filter.ts';
+import { bestHost, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
+import type { BudgetRefusal, DisruptionBudget } from './disruption-budget.ts';
 import { routedCopyStopBlocker } from './entry-machines.ts';
-import { moveOrderFor } from './move-group.ts';
+import { moveGroupsOn, moveOrderFor } from './move-group.ts';
 import { stoppingUnits } from './successors.ts';
 import type { MoveGroup } from './move-group.ts';
 import { liveAssignments } from './move-progress.ts';
@@ -48,14 +51,14 @@ export type MoveDecision = { readonly group: MoveGroup } & (
     }
 );
 
-interface MoveOptions {
+export interface MoveOptions {
   /** Whether to ignore running jobs, proxies and `MaxUnavailable=`. */
-  readonly isForced: boolean;
+  readonly isForced?: boolean;
   readonly budget: Pick<DisruptionBudget, 'refusal' | 'spend'>;
   /** Units that are already moving, or that the current plan changes. */
   readonly busy: ReadonlySet<string>;
-  /** Whether the units may go to this machine. */
-  readonly isTarget: (machine: string) => boolean;
+  /** Whether the units may go to this machine. By default, they may go to any. */
+  readonly isTarget?: (machine: string) => boolean;
 }
 
 /**
@@ -66,31 +69,22 @@ export function decideMove(
   model: Model,
   group: MoveGroup,
   from: Host,
-  leaving: MoveOptions,
+  { isForced = false, budget, busy, isTarget = () => true }: MoveOptions,
 ): MoveDecision {
   const isForSocket = group.some(({ name }) => name.endsWith('.socket'));
-  const {
-    jobs,
-    daemons,
-    refusal: unpausable,
-  } = triggeredJobs(
-    model,
-    group.map(({ name }) => name),
-    from.id,
-  );
+  const names = group.map(({ name }) => name);
+  const { jobs, daemons, refusal: unpausable } = triggeredJobs(model, names, from.id);
   const statuses = group.map((unit) => {
     const isStartedAnew = isForSocket || daemons.some((each) => each.unit === unit.name);
-    return moveStatusOf(model, unit, { host: from, busy: leaving.busy, isStartedAnew });
+    return moveStatusOf(model, unit, from, { busy, isStartedAnew });
   });
   // A triggered job does not block here: the move stops the trigger and then waits for the job.
-  const blocker = blockerOf(
-    statuses.filter(
-      ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === group[i]?.name),
-    ),
-    leaving.isForced,
+  const blocking = statuses.filter(
+    ({ type }, i) => type !== 'job' || !jobs.some(({ unit }) => unit === names[i]),
   );
+  const blocker = blockerOf(blocking, isForced);
   if (blocker !== null) return { group, ...blocker };
-  for (const { name } of leaving.isForced ? [] : group) {
+  for (const name of isForced ? [] : names) {
     const reason = routedCopyStopBlocker(model, name, from.id);
     if (reason !== null) return { group, type: 'waits', reason };
   }
@@ -102,14 +96,14 @@ export function decideMove(
   const isJob = statuses.some(({ type }) => type === 'job');
   const order = isDown || isJob ? 'stop-first' : moveOrderFor(group);
   for (const { name } of group) removeUnit(from, name);
-  const to = findMoveTarget(model, group, { from, ...leaving });
+  const to = findMoveTarget(model, group, from, isTarget);
   const refusal =
-    to === null ? null : stopRefusal(group, statuses, { order, unpausable, ...leaving });
+    to === null ? null : stopRefusal(group, statuses, { order, unpausable, isForced, budget });
   if (to !== null && refusal === null) {
     for (const unit of group) addUnit(to, unit);
     return { group, type: 'goes', to, order, isDown };
   }
-  const reason = refusal?.reason ?? noTargetReason(model, group, { from, ...leaving });
+  const reason = refusal?.reason ?? noTargetReason(model, group, from, isTarget);
   for (const unit of group) addUnit(from, unit);
   if (refusal === null)
     return { group, type: mayFindTarget(model, from) ? 'waits' : 'stays', reason };
@@ -119,24 +113,14 @@ export function decideMove(
 /** Returns the machine to which these units would fail over, or null if there is none. */
 export function failoverHostFor(model: Model, group: MoveGroup, from: Host): Host | null {
   for (const { name } of group) removeUnit(from, name);
-  const to = findMoveTarget(model, group, { from, isTarget: () => true });
+  const to = findMoveTarget(model, group, from);
   for (const unit of group) addUnit(from, unit);
   return to;
 }
 
 /** Groups the host's units by `MachineOf=`. Groups that can move without downtime come first. */
 export function affinityGroupsOn(model: Model, host: Host): MoveGroup[] {
-  const seen = new Set<string>();
-  const groups: MoveGroup[] = [];
-  for (const name of [...host.placed.keys()].sort()) {
-    const unit = host.placed.get(name);
-    if (unit === undefined || seen.has(name)) continue;
-    const group = affinityGroupOf(model, unit, host);
-    for (const member of group) seen.add(member.name);
-    groups.push(group);
-  }
-  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
-  return groups.sort((a, b) => interrupts(a) - interrupts(b));
+  return moveGroupsOn(host, (unit) => affinityGroupOf(model, unit, host));
 }
 
 /**
@@ -192,19 +176,12 @@ type MoveStatus =
   | { readonly type: 'up' | 'down' | 'finished'; readonly reason?: undefined }
   | { readonly type: 'job' | 'waits' | 'stays'; readonly reason: string };
 
+/** @param isStartedAnew - whether a socket or timer that moves along can start the unit there */
 function moveStatusOf(
   model: Model,
   unit: UnitSpec,
-  {
-    host,
-    busy,
-    isStartedAnew,
-  }: {
-    readonly host: Host;
-    readonly busy: ReadonlySet<string>;
-    /** Whether a socket or timer that moves with the unit can start it on the other machine. */
-    readonly isStartedAnew: boolean;
-  },
+  host: Host,
+  { busy, isStartedAnew }: { readonly busy: ReadonlySet<string>; readonly isStartedAnew: boolean },
 ): MoveStatus {
   const { name, requirements } = unit;
   const { snapshot, unreadableUnits, specs } = model;
@@ -272,19 +249,16 @@ function blockerOf(
   return null;
 }
 
+interface Stop extends Required<Pick<MoveOptions, 'isForced' | 'budget'>> {
+  readonly order: MoveOrder;
+  readonly unpausable: string | null;
+}
+
 function stopRefusal(
   group: MoveGroup,
   statuses: readonly MoveStatus[],
-  {
-    order,
-    unpausable,
-    isForced,
-    budget,
-  }: Pick<MoveOptions, 'isForced' | 'budget'> & {
-    readonly order: MoveOrder;
-    readonly unpausable: string | null;
-  },
-): ReturnType<DisruptionBudget['refusal']> {
+  { order, unpausable, isForced, budget }: Stop,
+): BudgetRefusal | null {
   if (order === 'successor-first') return null;
   if (unpausable !== null && !isForced) return { reason: unpausable, isFinal: true };
   const running = group.filter((_, i) => statuses[i]?.type === 'up');
@@ -300,7 +274,8 @@ function stopRefusal(
 export function findMoveTarget(
   model: Model,
   group: MoveGroup,
-  { from, isTarget }: { readonly from: Host } & Pick<MoveOptions, 'isTarget'>,
+  from: Host,
+  isTarget: (machine: string) => boolean = () => true,
 ): Host | null {
   const [unit] = group;
   const planned = rolloutPlannedMachine(model.snapshot, unit.name);
@@ -340,18 +315,13 @@ const maxReasons = 10;
 function noTargetReason(
   model: Model,
   group: MoveGroup,
-  { from, isTarget }: { readonly from: Host } & Pick<MoveOptions, 'isTarget'>,
+  from: Host,
+  isTarget: (machine: string) => boolean,
 ): string {
   const others = model.schedulable
     .filter((host) => host !== from && isTarget(host.id))
     .slice(0, maxReasons);
-  const refusals = others.flatMap((host) => {
-    const refusal =
-      group.length === 1
-        ? rejectionReason({ model }, group[0], host)
-        : groupRejectionReason({ model }, group, host);
-    return refusal ?? [];
-  });
+  const refusals = others.flatMap((host) => unitOrGroupRejection({ model }, group, host) ?? []);
   const why = summarizeRefusals(refusals);
   return why === '' ? 'there is no other machine' : `no machine can take it (${why})`;
 }

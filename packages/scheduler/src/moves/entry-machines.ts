@@ -57,10 +57,8 @@ export function proxyStopBlocker(
     isRunning(model, name, id) && !isStopping(id) && !rebooted.includes(id);
   const isLast = others.length > 0 && !others.some(isUp);
   const [first] = rebooted;
-  if (
-    first !== undefined &&
-    (isLast || requirements.availability.maxUnavailable.isDefault === true)
-  )
+  const isDefault = requirements.availability.maxUnavailable.isDefault === true;
+  if (first !== undefined && (isLast || isDefault))
     return `the entry machine ${first} is being rebooted`;
   return isLast ? 'the proxy has to be up on another entry machine first' : null;
 }

@@ -11,18 +11,37 @@ import { triggeredJobs } from './triggered-jobs.ts';
 export type MoveGroup = readonly [UnitSpec, ...UnitSpec[]];
 
 /**
+ * Splits the host's units into groups. Those that can move without downtime come first.
+ * @param groupOf - returns the group of a unit, or null to leave the unit out
+ */
+export function moveGroupsOn(
+  host: Host,
+  groupOf: (unit: UnitSpec) => MoveGroup | null,
+): MoveGroup[] {
+  const seen = new Set<string>();
+  const groups: MoveGroup[] = [];
+  for (const name of [...host.placed.keys()].sort()) {
+    const unit = host.placed.get(name);
+    const group = unit === undefined || seen.has(name) ? null : groupOf(unit);
+    if (group === null) continue;
+    for (const member of group) seen.add(member.name);
+    groups.push(group);
+  }
+  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
+  return groups.sort((a, b) => interrupts(a) - interrupts(b));
+}
+
+/**
  * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not. Null
  * if a rebalance may not move one of them now.
  */
 export function rebalanceGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
+  const { affinity } = model;
   const names = new Set([unit.name]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
     if (!mayBeMoved(model, name)) return null;
-    for (const other of [
-      ...model.affinity.of(name),
-      ...(model.affinity.followers.get(name) ?? []),
-    ]) {
+    for (const other of [...affinity.of(name), ...(affinity.followers.get(name) ?? [])]) {
       if (host.placed.has(other)) names.add(other);
     }
   }

@@ -45,7 +45,7 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
   const requested = movesUnderWay(model.snapshot.moves);
   const stopped = [...rebalance, ...requested].flatMap((move) =>
     move.order === 'stop-first'
-      ? move.units.filter((unit, i) => stepOf(model, move, { unit, i }) !== 'waits')
+      ? move.units.filter((unit, i) => stepOf(model, move, unit, i) !== 'waits')
       : [],
   );
   const budget = new DisruptionBudget(model, new Set(stopped));
@@ -71,12 +71,11 @@ type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 
 function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudget): MoveProgress {
   const { model } = plan;
-  const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, { unit, i })]));
+  const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, unit, i)]));
   for (const [unit, step] of steps)
     if (step === 'failed' && mayBecomeHealthySoon(plan, unit, move)) steps.set(unit, 'arrives');
-  const at = (...wanted: readonly Step[]): string[] => {
-    return move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
-  };
+  const at = (...wanted: readonly Step[]): string[] =>
+    move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
   if (isRolling(move)) {
     const hasBegun = at('waits').length < move.units.length;
@@ -104,7 +103,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
     // Cancel the move if a changed unit would stay behind, or `MachineOf=` would stop a unit.
     const staysBehind = at('gone').some((unit) => isHeldOn(model, unit, move.from));
     if (isUntouched && staysBehind) return { type: 'void' };
-    const progress = tryToBegin(plan, move, { names: at('waits'), isUntouched, budget });
+    const progress = tryToBegin(plan, move, at('waits'), { isUntouched, budget });
     if (progress !== null) return progress;
   }
   reserveTarget(plan, move, at('leaves'));
@@ -133,11 +132,8 @@ function failurePhrase(model: Model, unit: string, machine: string): string {
 function tryToBegin(
   plan: PlanState,
   move: StartedMove,
-  {
-    names,
-    isUntouched,
-    budget,
-  }: { names: readonly string[]; isUntouched: boolean; budget: DisruptionBudget },
+  names: readonly string[],
+  { isUntouched, budget }: { isUntouched: boolean; budget: DisruptionBudget },
 ): MoveProgress | null {
   const { model } = plan;
   const unpaused = names.filter(
@@ -174,7 +170,7 @@ function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove)
   return snapshot.maintenance.get(move.asker.machine)?.task?.state !== 'draining';
 }
 
-function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i: number }): Step {
+function stepOf(model: Model, move: StartedMove, unit: string, i: number): Step {
   const { from, to, revisions, units } = move;
   const { snapshot, specs, unreadableUnits } = model;
   if (!isWanted(model, unit) || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
@@ -184,8 +180,7 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
-  if (hasFailedItsChange(model, holder)) return 'failed';
-  if (hasFailedOn(model, unit, to)) return 'failed';
+  if (hasFailedItsChange(model, holder) || hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
   return isAlone && hasReachedDesiredState(model, unit, to) ? 'there' : 'arrives';
@@ -194,13 +189,9 @@ function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i:
 /** A stored failure counts even if systemd has started the copy again. */
 function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
   const failures = rollingChangeOf(snapshot, unit)?.failures ?? [];
-  return failures.some(
-    (each) =>
-      each.unit === unit &&
-      each.machine === machine &&
-      each.hash === hash &&
-      each.isRestart !== true,
-  );
+  return failures
+    .filter(({ isRestart }) => isRestart !== true)
+    .some((each) => each.unit === unit && each.machine === machine && each.hash === hash);
 }
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */
@@ -247,11 +238,8 @@ function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): 
   const [from, to] = [hosts.get(move.from), hosts.get(move.to)];
   if (!isSchedulable(from) || !isSchedulable(to)) return null;
   const units = names.flatMap((name) => from.placed.get(name) ?? []);
-  if (
-    units.length < names.length ||
-    units.some(({ name }) => liveAssignments(plan.model, name).length !== 1)
-  )
-    return null;
+  if (units.length < names.length) return null;
+  if (names.some((name) => liveAssignments(plan.model, name).length !== 1)) return null;
   const arriving = units.map((unit) => plan.renewing.get(unit.name) ?? unit);
   for (const { name } of units) removeUnit(from, name);
   const refused = groupRejectionReason(plan, arriving, to);
@@ -262,7 +250,7 @@ function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): 
 function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }: Route): void {
   for (const unit of units) {
     plan.activeMoves.set(unit.name, move);
-    if (move.order === 'stop-first') evict(plan, { unit, host: from, reason: move.reason });
+    if (move.order === 'stop-first') evict(plan, { unit, host: from }, move.reason);
     else plan.movePlacements.set(unit.name, handOver(plan, move, { unit, from }));
   }
   for (const unit of arriving) {
@@ -375,22 +363,13 @@ function revertMove(
   for (const { name } of units) removeUnit(target, name);
   const refused = groupRejectionReason(plan, units, origin);
   if (refused !== null) {
-    for (const { name } of units) {
-      const unit = specs.get(name);
-      if (unit !== undefined) addUnit(target, unit);
-    }
+    for (const unit of units.flatMap(({ name }) => specs.get(name) ?? [])) addUnit(target, unit);
     return false;
   }
+  const place = { machine: from, role: 'holder' as const, reason: `it runs there and ${reason}` };
   for (const unit of units) {
     addUnit(origin, unit);
-    plan.movePlacements.set(
-      unit.name,
-      withAbsentCopies(plan, unit.name, {
-        machine: from,
-        role: 'holder',
-        reason: `it runs there and ${reason}`,
-      }),
-    );
+    plan.movePlacements.set(unit.name, withAbsentCopies(plan, unit.name, place));
     plan.withdrawalReasons.set(copyKey(unit.name, to), `${reason}, and it runs on ${from}`);
   }
   return true;

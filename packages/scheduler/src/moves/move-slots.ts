@@ -17,12 +17,9 @@ export function withWarmUpStage(
   const { asker, order, units, to } = state.move;
   if (asker.type !== 'drain' || order !== 'successor-first' || state.progress.type !== 'moves')
     return state;
-  if (
-    !units.every(
-      (unit) => hasReachedDesiredState(model, unit, to) && !isAddressUnpublished(model, unit, to),
-    )
-  )
-    return state;
+  const isUp = (unit: string): boolean =>
+    hasReachedDesiredState(model, unit, to) && !isAddressUnpublished(model, unit, to);
+  if (!units.every(isUp)) return state;
   const areWarm = units.map((unit) => {
     const { warmUpMs } =
       assignedSpecOn(model, unit, to)?.requirements.availability ?? defaultAvailability;

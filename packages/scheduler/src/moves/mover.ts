@@ -30,6 +30,8 @@ export interface MoveRecordWrites {
 
 type MadePlan = Pick<Plan, 'requestedMoves' | 'changes' | 'rolling'>;
 
+type FailedMove = RequestedMove & { readonly failure: string };
+
 /** The most machines on which a move is tried before it fails for good. */
 const maxAttempts = 3;
 
@@ -43,15 +45,10 @@ const maxAttempts = 3;
 export function planNextMoves(model: Model, plan: MadePlan, at: number): MoveRecordWrites {
   const { snapshot, index } = model;
   const isIdle = snapshot.moves === null && plan.rolling.toMove.length === 0;
-  if (isIdle && !hasDraining(snapshot.maintenance.values())) return nothing;
+  const isDraining = ({ task }: Maintenance): boolean => task?.state === 'draining';
+  if (isIdle && ![...snapshot.maintenance.values()].some(isDraining))
+    return { moves: null, maintenance: [] };
   return index.tentatively(() => new Mover(model, plan, at).step());
-}
-
-const nothing: MoveRecordWrites = { moves: null, maintenance: [] };
-
-function hasDraining(records: Iterable<Maintenance>): boolean {
-  for (const { task } of records) if (task?.state === 'draining') return true;
-  return false;
 }
 
 /** Holds the working state of one call of `planNextMoves`. */
@@ -75,23 +72,18 @@ class Mover {
       ...(model.snapshot.rebalance?.moves ?? []),
       ...plan.requestedMoves.filter(isMoveActive).map(({ move }) => move),
     ];
-    this.#busy = new Set([
-      ...plan.changes.map(({ unit }) => unit),
-      ...underWay.flatMap(({ units }) => units),
-    ]);
-    this.#budget = new DisruptionBudget(
-      model,
-      new Set([
-        ...unitsStoppedBy(underWay),
-        ...plan.changes.map(({ unit }) => unit),
-        ...plan.rolling.settling,
-      ]),
-    );
+    const changing = plan.changes.map(({ unit }) => unit);
+    this.#busy = new Set([...changing, ...underWay.flatMap(({ units }) => units)]);
+    const stopping = new Set([...unitsStoppedBy(underWay), ...changing, ...plan.rolling.settling]);
+    this.#budget = new DisruptionBudget(model, stopping);
   }
 
   step(): MoveRecordWrites {
     const { snapshot } = this.#model;
-    for (const move of snapshot.moves?.moves ?? []) if (this.#isKept(move)) this.#moves.push(move);
+    const before = snapshot.moves?.moves ?? [];
+    // A failed move of a rolling change stays until the unit changes again.
+    for (const move of before)
+      if (move.isOver === true && isMoveForLatestChange(this.#model, move)) this.#moves.push(move);
     for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
     for (const { move, stage } of this.#plan.requestedMoves.filter(isMoveActive))
       this.#slots.take(move, stage);
@@ -100,14 +92,8 @@ class Mover {
     const maintenance = [...snapshot.maintenance.values()]
       .sort(byUrgency)
       .flatMap((record) => this.#drain(record) ?? []);
-    const before = snapshot.moves?.moves ?? [];
     const isSame = JSON.stringify(before) === JSON.stringify(this.#moves);
     return { moves: isSame ? null : this.#moves, maintenance };
-  }
-
-  /** Whether to keep a failed move of a rolling change. It stays until the unit changes again. */
-  #isKept(move: RequestedMove): boolean {
-    return move.isOver === true && isMoveForLatestChange(this.#model, move);
   }
 
   /** Keeps a move that is in progress, and retries a failed one on another machine. */
@@ -126,7 +112,7 @@ class Mover {
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
 
-  #tryAgain(ended: RequestedMove & { readonly failure: string }): void {
+  #tryAgain(ended: FailedMove): void {
     const { asker, units, to, failure, wasDown } = ended;
     const failedOn = [...ended.failedOn, to];
     const [unit = ''] = units;
@@ -153,10 +139,8 @@ class Mover {
             isTarget: (id) => id !== drained && !failedOn.includes(id),
           })
         : null;
-    if (departure?.type === 'goes') {
-      this.#begin(departure, from, { asker, failedOn, reason: failure });
-      return;
-    }
+    if (departure?.type === 'goes')
+      return this.#begin(departure, from, { asker, failedOn, reason: failure });
     // A second assignment means that the units are not fully back on the old machine yet.
     const isBetween = units.some((name) => liveAssignments(this.#model, name).length > 1);
     if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
@@ -177,10 +161,7 @@ class Mover {
     return isFirst && machines.get(target)?.system?.rebootNeed === 'no';
   }
 
-  #noteFailure(
-    machine: string,
-    { units, failure }: RequestedMove & { readonly failure: string },
-  ): void {
+  #noteFailure(machine: string, { units, failure }: FailedMove): void {
     const failed = this.#failed.get(machine) ?? new Map<string, string>();
     this.#failed.set(machine, failed);
     for (const name of units) failed.set(name, failure);
@@ -194,12 +175,8 @@ class Mover {
     if (from === undefined || spec === undefined) return;
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
     if (isMoved || !this.#slots.isFree()) return;
-    const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, {
-      isForced: false,
-      budget: this.#budget,
-      busy: this.#busy,
-      isTarget: () => true,
-    });
+    const options = { budget: this.#budget, busy: this.#busy };
+    const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, options);
     if (departure.type !== 'goes') return;
     const asker = { type: 'rolling' as const, unitRevision };
     this.#begin(departure, from, { asker, failedOn: [], reason: 'it gets its new content there' });
@@ -240,15 +217,11 @@ class Mover {
       if (isOver === true) return false;
       return from === machine || (asker.type === 'drain' && asker.machine === machine);
     });
+    const options = { isForced: task.isForced === true, budget: this.#budget, busy: this.#busy };
     for (const group of affinityGroupsOn(this.#model, host)) {
       if (!this.#slots.isFree()) return true;
       if (group.some(({ name }) => Object.hasOwn(task.failed ?? {}, name))) continue;
-      const departure = decideMove(this.#model, group, host, {
-        isForced: task.isForced === true,
-        budget: this.#budget,
-        busy: this.#busy,
-        isTarget: () => true,
-      });
+      const departure = decideMove(this.#model, group, host, options);
       if (departure.type === 'goes') {
         const asker = { type: 'drain' as const, machine };
         this.#begin(departure, host, { asker, failedOn: [], reason: `${machine} is drained` });

@@ -11,7 +11,7 @@ import { DisruptionBudget } from './disruption-budget.ts';
 import { frozenProxyReason } from './entry-machines.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
-import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
+import { mayRebalanceNow, moveGroupsOn, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
 import { loadScorer } from '../selection/score.ts';
 
@@ -65,7 +65,7 @@ function* sweep(
   // Units stay on a cordoned machine, because they could not come back.
   const open = model.schedulable.filter(({ maintenance }) => maintenance === null);
   const budget = new DisruptionBudget(model, new Set());
-  const groups = new Map(open.map((host) => [host, moveGroupsOn(model, host, budget)]));
+  const groups = new Map(open.map((host) => [host, movableGroups(model, host, budget)]));
   const loadOf = loadScorer(model.snapshot);
   for (let from = mostLoaded(groups.keys(), loadOf); from !== null;) {
     const next = groups.get(from)?.next();
@@ -87,19 +87,11 @@ function* sweep(
 }
 
 /** Yields the host's movable groups. Those that can move without downtime come first. */
-function* moveGroupsOn(model: Model, host: Host, budget: DisruptionBudget): Generator<MoveGroup> {
-  const seen = new Set<string>();
-  const found: MoveGroup[] = [];
-  for (const name of [...host.placed.keys()].sort()) {
-    const unit = host.placed.get(name);
-    if (unit === undefined || seen.has(name)) continue;
+function* movableGroups(model: Model, host: Host, budget: DisruptionBudget): Generator<MoveGroup> {
+  yield* moveGroupsOn(host, (unit) => {
     const group = rebalanceGroupOf(model, unit, host);
-    if (group === null || !mayRebalanceNow(model, group, budget)) continue;
-    for (const member of group) seen.add(member.name);
-    found.push(group);
-  }
-  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
-  yield* found.sort((a, b) => interrupts(a) - interrupts(b));
+    return group !== null && mayRebalanceNow(model, group, budget) ? group : null;
+  });
 }
 
 function mostLoaded(hosts: Iterable<Host>, loadOf: (host: Host) => number): Host | null {

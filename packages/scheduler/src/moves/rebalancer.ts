@@ -79,13 +79,13 @@ export class Rebalancer {
     { isQuiet, now, at }: { readonly isQuiet: boolean; readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     this.#next = [];
+    const later = { step: null, wakeAt: null };
     if (model.snapshot.policy?.rebalance !== 'auto') {
       this.#known = new Set();
       this.#newMachines.clear();
-      return { step: null, wakeAt: null };
+      return later;
     }
     this.#updateMachines(model, now);
-    const later = { step: null, wakeAt: null };
     if (this.#newMachines.size === 0) return later;
     // The grace period starts with the newest machine, because more may be joining.
     const dueAt = Math.max(...this.#newMachines.values()) + graceMs;

@@ -1,5 +1,5 @@
 import { compileGlob, metadataValue, templateOf } from '@muster/core';
-import type { Glob, SpreadPreference } from '@muster/core';
+import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
@@ -83,8 +83,9 @@ export class ReversePreferences {
     if (avoidUnits.length > 0) {
       countAt(this.#termOf({ field: 'avoidedUnits', key: null, of: avoidUnits }), host, by);
     }
-    const of = spread && spreadWith(name, spread);
-    if (spread === null || of === null) return;
+    if (spread === null) return;
+    const of = spread.units.length > 0 ? spread.units : templateOf(name);
+    if (of === null) return;
     countAt(this.#termOf({ field: 'spread', key: spread.key, of }), host, by);
   }
 
@@ -118,11 +119,6 @@ export class ReversePreferences {
     this.#termsByUnit.set(name, found);
     return found;
   }
-}
-
-/** Returns the patterns or the template of the units to spread with, or null if there are none. */
-function spreadWith(name: string, { units }: SpreadPreference): readonly string[] | string | null {
-  return units.length > 0 ? units : templateOf(name);
 }
 
 /** Returns the host's value of the metadata key, if any, or its id if the key is null. */

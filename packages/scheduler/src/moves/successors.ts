@@ -36,11 +36,8 @@ export function prepareSuccessors(
   for (const name of toPrepare) {
     const state = isSuccessor(model, name, move.to) ? upToDateState(model, name, move.to) : null;
     if (state?.problem != null) {
-      return {
-        type: 'fails',
-        reason: `${name} failed on ${move.to}: ${state.problem}`,
-        isReverted: true,
-      };
+      const reason = `${name} failed on ${move.to}: ${state.problem}`;
+      return { type: 'fails', reason, isReverted: true };
     }
     isReady &&= state !== null;
   }

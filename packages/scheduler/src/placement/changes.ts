@@ -1,10 +1,12 @@
 import {
-  rollingChangeOf,
-  restartCountersFor,
+  dataPredecessorsOf,
   failureBlockingNewFile,
   fileDuringHaltedChange,
+  isActive,
+  isHolder,
   isTrigger,
-  dataPredecessorsOf,
+  restartCountersFor,
+  rollingChangeOf,
   unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
@@ -13,6 +15,7 @@ import type {
   Placement,
   PlacementChange,
   PlacementFailures,
+  RequestedMove,
   Revision,
   Unit,
 } from '@muster/core';
@@ -20,12 +23,11 @@ import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
 import { previousMachines } from './left-machines.ts';
-import { isWanted } from '../hosts/unit-status.ts';
+import { isWanted, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart, withAssignedFile } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
-import { wasUp } from './was-up.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
 import { stickyHomeOf } from '../constraints/sticky.ts';
 
@@ -124,11 +126,8 @@ function absentOf(
   const isWanted = unit !== undefined && unit.desiredState !== 'inactive';
   const released = assign.filter(({ role }) => role === 'released');
   const left = removed.filter(({ onPartition }) => isWanted || onPartition === 'stop');
-  const displacedByMachine = displacedBy.get(name);
   const machines = [...released, ...left].map(({ machine }) => machine);
-  const concerned = new Set(
-    displacedByMachine === undefined ? machines : [...machines, displacedByMachine],
-  );
+  const concerned = new Set(machines.concat(displacedBy.get(name) ?? []));
   return [...concerned].filter((machine) => model.absent.has(machine));
 }
 
@@ -246,20 +245,13 @@ export function assignmentFor(
     ...(starts === 0 ? {} : { starts }),
     ...(isBound ? { onPartition: 'stop' } : {}),
   };
-  const credentialRevision = credentialRevisionFor(model, next, {
-    stored,
-    hasTurn: hasCredentialTurn,
-  });
+  const credentialRevision = credentialRevisionFor(model, next, stored, hasCredentialTurn);
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
 /** Carries `Assignment.restartOf` over for a launched holder, unless this plan changes it. */
-function withRestartOf(
-  { checkRestarts }: PlanState,
-  next: Next,
-  stored: Assignment | undefined,
-): Next {
-  const decided = checkRestarts.get(copyKey(next.unit, next.machine));
+function withRestartOf(plan: PlanState, next: Next, stored: Assignment | undefined): Next {
+  const decided = plan.checkRestarts.get(copyKey(next.unit, next.machine));
   const restartOf = decided === undefined ? stored?.restartOf : decided;
   const isToRun = next.role === 'holder' && next.desiredState === 'launched';
   return restartOf == null || !isToRun ? next : { ...next, restartOf };
@@ -335,7 +327,8 @@ export function isSamePlacement(
 function credentialRevisionFor(
   model: Model,
   next: Next,
-  { stored, hasTurn }: { readonly stored: Assignment | undefined; readonly hasTurn: boolean },
+  stored: Assignment | undefined,
+  hasTurn: boolean,
 ): Revision {
   const kept = stored?.credentialRevision ?? 0;
   const latest = latestCredentialRevision(model, next);
@@ -377,4 +370,41 @@ function homeChange(
   if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
   const hostname = snapshot.machines.get(machine)?.hostname;
   return { homeRevision, home: { machine, ...(hostname === undefined ? {} : { hostname }) } };
+}
+
+/**
+ * Computes `Assignment.wasUp` for a new assignment. Later assignments inherit the flag, or else
+ * each attempt would take down one more instance. A restart outside a rolling change clears it,
+ * which is how an operator accepts that the unit is skipped.
+ */
+function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {
+  const { unit, machine, role, desiredState } = next;
+  if (role !== 'holder' || desiredState !== 'launched') return false;
+  const { model } = plan;
+  if (!model.snapshot.assignments.has(unit) && !plan.activeMoves.has(unit)) return false;
+  const spec = model.specs.get(unit);
+  const earlier = assignmentsOf(plan, unit).filter(
+    (each) => each.machine === machine || spec?.requirements.isGlobal !== true,
+  );
+  const isMarked = earlier.some((each) => each.wasUp === true && each.desiredState === 'launched');
+  const stored = earlier.find((each) => each.machine === machine && isHolder(each));
+  if (stored !== undefined) {
+    const key = copyKey(unit, machine);
+    const hasTurn = plan.turns.has(key) || plan.credentialTurns.has(key);
+    if (hasTurn) return isMarked || isActive(reportedState(model, unit, machine));
+    return isMarked && stored.restarts === next.restarts && stored.incarnation === next.incarnation;
+  }
+  // A `stop-first` move has removed the unit's state, so ask the move whether the unit was up.
+  const move: Partial<RequestedMove> | undefined = plan.activeMoves.get(unit);
+  if (move !== undefined) return move.down?.includes(unit) !== true;
+  return (
+    isMarked ||
+    earlier.some((each) => {
+      const state = reportedState(model, unit, each.machine);
+      // A lost machine has no states. Assume that its launched services were up.
+      return state === null
+        ? each.desiredState === 'launched' && spec?.endsWhenDone !== true
+        : isActive(state);
+    })
+  );
 }

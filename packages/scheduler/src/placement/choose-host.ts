@@ -4,16 +4,14 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalFor } from '../constraints/constraint.ts';
-import { rejectionReason } from '../constraints/filter.ts';
 import {
   candidateHostsFor,
   canTakeAllGroups,
   fittingUnits,
-  groupRejectionReason,
   hostsWithCopyOf,
+  unitOrGroupRejection,
 } from '../selection/group-filter.ts';
-import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
-import { bestHost, compareScores, scorerFor } from '../selection/score.ts';
+import { bestHost, compareScores, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
 import type { HostScore, HostScorer } from '../selection/score.ts';
 import { dependentGroups, unplacedCyclePeers } from './affinity-groups.ts';
 import { failuresToStore, maxReasonsFor } from './plan-state.ts';
@@ -48,15 +46,13 @@ interface Choice {
 export function chooseHost(
   plan: PlanState,
   toPlace: UnitToPlace,
-  {
-    endingOn,
-    reservedHost,
-  }: { readonly endingOn: readonly string[]; readonly reservedHost?: Host | undefined },
+  endingOn: readonly string[],
+  reservedHost: Host | undefined,
 ): Choice {
   const { unit, wanted } = toPlace;
   const refusals = endingOn.length === 0 ? commonRefusals(plan, unit) : null;
   if (refusals !== null) return { best: null, refusals };
-  const together = [unit, ...unplacedCyclePeers(plan, unit)];
+  const together = [unit, ...unplacedCyclePeers(plan, unit)] as const;
   const failedOn = failuresToStore(plan, unit.name)?.machines ?? [];
   // The unit may return to these machines, but only after it has ended there.
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
@@ -67,11 +63,7 @@ export function chooseHost(
     refusalFor(endingElsewhereReason(plan, endingOn, host)) ??
     (isLeft(host) ? { reason: 'it ends there to go elsewhere' } : null) ??
     (justFailedOn.includes(host.id) ? { reason: 'it failed there and has still to end' } : null);
-  const refuse: Refuse = (host) =>
-    blockReason(host) ??
-    (together.length === 1
-      ? rejectionReason(plan, unit, host)
-      : groupRejectionReason(plan, together, host));
+  const refuse: Refuse = (host) => blockReason(host) ?? unitOrGroupRejection(plan, together, host);
   const planned = rolloutPlannedMachine(plan.model.snapshot, unit.name);
   const clearing = planned === undefined ? null : whileClearing(plan, planned, refuse);
   if (clearing !== null && toPlace.absentHolder === null) return clearing;
@@ -80,21 +72,15 @@ export function chooseHost(
     minExistingCopy: 0 as const,
   };
   if (unit.replaces.length > 0) {
-    return chooseWithPreemption(plan, unit, {
-      refuse,
-      scorer: scorerFor(plan.model, { unit, failedOn, planned, ...copyScoring }),
-    });
+    const scorer = scorerFor(plan.model, { unit, failedOn, planned, ...copyScoring });
+    return chooseWithPreemption(plan, unit, scorer, refuse);
   }
   if (reservedHost !== undefined && refuse(reservedHost) === null)
     return freeChoice(reservedHost, []);
   const releasedOn = [...wanted.keys()].filter((id) => wanted.get(id)?.role === 'released');
   const released = [...schedulableHosts(plan, releasedOn)];
-  const scorer = scorerFor(plan.model, {
-    unit,
-    failedOn,
-    planned,
-    ...(released.length === 0 ? {} : copyScoring),
-  });
+  const forCopies = released.length === 0 ? {} : copyScoring;
+  const scorer = scorerFor(plan.model, { unit, failedOn, planned, ...forCopies });
   const candidates = (): Iterable<Host>[] => [
     released,
     endingOn.length === 0 ? candidateHostsFor(plan, together) : schedulableHosts(plan, endingOn),
@@ -106,20 +92,14 @@ export function chooseHost(
       : bestForMost(plan, groups, { candidates, scorer, blockReason });
   if (best === null) return { best, refusals: collectRefusals(plan, unit.name, refuse) };
   const taken = groups.flat().length === 1 ? [] : fittingUnits(plan, groups, best);
-  return freeChoice(
-    best,
-    taken.filter((other) => other !== unit),
-  );
+  const alsoPlaced = taken.filter((other) => other !== unit);
+  return freeChoice(best, alsoPlaced);
 }
 
 /** Whether the host only prepared the unit for a rename. Such a copy must not attract the unit. */
-function wasOnlyPrepared(
-  { model: { snapshot } }: PlanState,
-  { name }: UnitSpec,
-  { id }: Host,
-): boolean {
-  const state = snapshot.states.get(name)?.get(id);
-  const isHeld = snapshot.assignments.get(name)?.get(id)?.role === 'holder';
+function wasOnlyPrepared({ model }: PlanState, { name }: UnitSpec, { id }: Host): boolean {
+  const state = model.snapshot.states.get(name)?.get(id);
+  const isHeld = model.snapshot.assignments.get(name)?.get(id)?.role === 'holder';
   return !isHeld && state?.loadState === 'not-found' && isDown(state);
 }
 
@@ -133,22 +113,18 @@ function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): C
   return { best: null, refusals: [{ machine, ...refusal }] };
 }
 
-/**
- * Chooses the best machine that fits all groups, or else the best of those that fit the most units.
- */
+interface Search {
+  /** Returns the same hosts each time. */
+  readonly candidates: () => Iterable<Host>[];
+  readonly scorer: HostScorer;
+  readonly blockReason: Refuse;
+}
+
+/** Chooses the best machine that fits all groups, or else the best that fits the most units. */
 function bestForMost(
   plan: PlanState,
   groups: readonly (readonly UnitSpec[])[],
-  {
-    candidates,
-    scorer,
-    blockReason,
-  }: {
-    /** Returns the same hosts each time. */
-    readonly candidates: () => Iterable<Host>[];
-    readonly scorer: HostScorer;
-    readonly blockReason: Refuse;
-  },
+  { candidates, scorer, blockReason }: Search,
 ): Host | null {
   const best = bestHost(
     candidates(),
@@ -210,12 +186,9 @@ export function collectRefusals(
 }
 
 /** Returns the schedulable hosts among these machines, sorted by load. */
-function schedulableHosts(
-  { model: { hosts, index } }: PlanState,
-  machines: readonly string[],
-): Iterable<Host> {
-  const found = machines.flatMap((machine) => hosts.get(machine) ?? []);
-  return index.inOrder(found.filter(isSchedulable));
+function schedulableHosts({ model }: PlanState, machines: readonly string[]): Iterable<Host> {
+  const found = machines.flatMap((machine) => model.hosts.get(machine) ?? []);
+  return model.index.inOrder(found.filter(isSchedulable));
 }
 
 function endingElsewhereReason(
@@ -223,7 +196,6 @@ function endingElsewhereReason(
   endingOn: readonly string[],
   host: Host,
 ): string | null {
-  if (endingOn.length === 0) return null;
   const elsewhere = endingOn.find((machine) => machine !== host.id);
   if (elsewhere === undefined) return null;
   return plan.model.hosts.has(elsewhere)
@@ -254,7 +226,8 @@ function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Hos
 function chooseWithPreemption(
   plan: PlanState,
   unit: UnitSpec,
-  { refuse, scorer }: { refuse: Refuse; scorer: HostScorer },
+  scorer: HostScorer,
+  refuse: Refuse,
 ): Choice {
   const hosts = plan.model.schedulable.filter((host) => refuse(host) === null);
   const preemptionRefusals = new Map<Host, PlacementRefusal>();
@@ -263,10 +236,6 @@ function chooseWithPreemption(
     if (availability.type !== 'refused') return { best: { host, availability }, refusals: [] };
     preemptionRefusals.set(host, availability.refusal);
   }
-  const refusals = collectRefusals(
-    plan,
-    unit.name,
-    (host) => preemptionRefusals.get(host) ?? refuse(host),
-  );
-  return { best: null, refusals };
+  const refusalOf: Refuse = (host) => preemptionRefusals.get(host) ?? refuse(host);
+  return { best: null, refusals: collectRefusals(plan, unit.name, refusalOf) };
 }

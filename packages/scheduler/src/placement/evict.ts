@@ -31,8 +31,8 @@ export function evictUnfitUnits(plan: PlanState, units: readonly Unit[]): void {
       }
       if (!isSchedulable(host)) continue;
       const reason = unfitReason(plan.model, spec, host);
-      if (reason === null) relocateIfOutgrown(plan, { unit: spec, host, stored });
-      else evict(plan, { unit: spec, host, reason });
+      if (reason === null) relocateIfOutgrown(plan, { unit: spec, host }, stored);
+      else evict(plan, { unit: spec, host }, reason);
     }
   }
 }
@@ -44,7 +44,7 @@ export function evictFailedUnits(plan: PlanState, units: readonly Unit[]): void 
     const unit = plan.model.specs.get(name);
     const host = move && plan.model.hosts.get(move.machine);
     if (move === undefined || unit === undefined || host?.placed.has(name) !== true) continue;
-    evict(plan, { unit, host, reason: move.reason });
+    evict(plan, { unit, host }, move.reason);
   }
 }
 
@@ -57,9 +57,8 @@ export function preemptInPlace(plan: PlanState, { name }: Unit): void {
     const host = plan.model.hosts.get(machine);
     if (host?.placed.has(name) !== true || !isSchedulable(host)) continue;
     const check = checkReplacedUnits(plan, unit, host);
-    if (check.type === 'occupied')
-      preempt(plan, { to: unit, host, moves: check.moves, absent: null });
-    if (check.type === 'refused') evict(plan, { unit, host, reason: check.refusal.reason });
+    if (check.type === 'occupied') preempt(plan, { unit, host }, check.moves, null);
+    if (check.type === 'refused') evict(plan, { unit, host }, check.refusal.reason);
   }
 }
 

@@ -50,11 +50,10 @@ export function planReschedules(
     observedConditions.set(name, observation);
     const due = dueAt(reschedule, observation, failures);
     if (due === null) {
-      const { machine } = copy.assignment;
-      if (condition === 'failed') exhausted.push({ unit: name, machine });
+      if (condition === 'failed') exhausted.push({ unit: name, machine: assignment.machine });
     } else if (now < due) deadlines.push(due);
     else if (condition === 'up') recovered.add(name);
-    else moves.set(name, failedMoveOf({ reschedule, failures, ...copy }));
+    else moves.set(name, failedMoveOf(copy, reschedule, failures));
   }
   exhausted.sort((a, b) => (a.unit < b.unit ? -1 : 1));
   return { observedConditions, moves, recovered, exhausted, deadlines };
@@ -135,16 +134,11 @@ function observedIn(state: UnitState): ObservedCondition['condition'] | null {
   return result === 'success' ? 'up' : null;
 }
 
-function failedMoveOf({
-  reschedule,
-  failures,
-  unit,
-  assignment: { machine },
-  state,
-}: Copy & {
-  readonly reschedule: Reschedule;
-  readonly failures: PlacementFailures | null;
-}): DueReschedule {
+function failedMoveOf(
+  { unit, assignment: { machine }, state }: Copy,
+  reschedule: Reschedule,
+  failures: PlacementFailures | null,
+): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;
   const others = (failures?.machines ?? []).filter((each) => each !== machine);
   const machines = [...others, machine].slice(-maxMachines);

@@ -5,7 +5,7 @@ import { findReplacerOnHost } from '../constraints/replaces.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { assignmentsOf, evict, failuresToStore, isMachineForgotten } from './plan-state.ts';
-import type { DesiredPlacements, PlanState } from './plan-state.ts';
+import type { DesiredPlacements, PlanState, UnitOnHost } from './plan-state.ts';
 import { isMachineCertainlyGone, machinesStillStopping } from './leaving.ts';
 import type { EvictionMove, HostAvailability } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
@@ -33,10 +33,14 @@ export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
   );
   recordWithdrawalReason(plan, unit, endingOn);
   if (absentHolder === null) recordFailureReason(plan, unit);
-  const { best, alsoPlaced = [], refusals } = chooseHost(plan, toPlace, { endingOn, reservedHost });
+  const { best, alsoPlaced = [], refusals } = chooseHost(plan, toPlace, endingOn, reservedHost);
   if (best === null) {
     plan.unplaced.push(unplacedOf(plan, unit, refusals));
-    if (endingOn.length > 0) reserveBestHost(plan, toPlace, reservedHost);
+    if (endingOn.length > 0) {
+      // Reserve a machine while the unit still stops elsewhere, so that one is left for it.
+      const later = chooseHost(plan, toPlace, [], reservedHost).best;
+      if (later?.availability.type === 'free') reserveHost(plan, unit, later.host);
+    }
     reserveInheritedHome(plan, unit);
     return;
   }
@@ -44,21 +48,15 @@ export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
   const why = scoreReason(plan.model, unit, host);
   addUnit(host, unit);
   for (const other of alsoPlaced) reserve(plan, other, host);
-  if (availability.type !== 'free') {
-    const absent = absentHolder?.machine ?? null;
-    waitForPreemption(plan, { unit, host, availability, absent });
-    return;
-  }
+  if (availability.type !== 'free')
+    return waitForPreemption(plan, { unit, host }, availability, absentHolder?.machine ?? null);
   if (absentHolder !== null && isBound(unit, absentHolder)) {
     // The unit has certainly stopped on the absent machine, so keep no released copy.
     wanted.delete(absentHolder.machine);
     plan.withdrawalReasons.set(copyKey(unit.name, absentHolder.machine), 'its machine is gone');
   } else if (absentHolder !== null && wanted.has(absentHolder.machine)) {
-    wanted.set(absentHolder.machine, {
-      ...absentHolder,
-      role: 'released',
-      reason: 'machine is gone',
-    });
+    const reason = 'machine is gone';
+    wanted.set(absentHolder.machine, { ...absentHolder, role: 'released', reason });
   }
   const reason = plan.relocations.get(unit.name)?.reason ?? moveReason ?? why;
   wanted.set(host.id, { machine: host.id, role: 'holder', reason });
@@ -167,20 +165,11 @@ function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): 
  */
 function waitForPreemption(
   plan: PlanState,
-  {
-    unit,
-    host,
-    availability,
-    absent,
-  }: {
-    unit: UnitSpec;
-    host: Host;
-    availability: Exclude<HostAvailability, { type: 'free' }>;
-    absent: string | null;
-  },
+  { unit, host }: UnitOnHost,
+  availability: Exclude<HostAvailability, { type: 'free' }>,
+  absent: string | null,
 ): void {
-  if (availability.type === 'occupied')
-    preempt(plan, { to: unit, host, moves: availability.moves, absent });
+  if (availability.type === 'occupied') preempt(plan, { unit, host }, availability.moves, absent);
   // Units that depend on this one through `MachineOf=` have to wait as well.
   markIncoming(host, unit.name);
   const knownReason = plan.relocations.get(unit.name)?.reason ?? null;
@@ -194,34 +183,28 @@ function waitForPreemption(
 }
 
 /**
- * Evicts the units that `to` replaces from the host, and reserves their new machines.
- * @param absent - the absent machine from which `to` fails over, or null
+ * Evicts the units that `unit` replaces from the host, and reserves their new machines.
+ * @param absent - the absent machine from which `unit` fails over, or null
  */
 export function preempt(
   plan: PlanState,
-  {
-    to,
-    host,
-    moves,
-    absent,
-  }: { to: UnitSpec; host: Host; moves: readonly EvictionMove[]; absent: string | null },
+  { unit, host }: UnitOnHost,
+  moves: readonly EvictionMove[],
+  absent: string | null,
 ): void {
   for (const move of moves) {
     const { name } = move.unit;
     if (absent !== null) plan.displacedBy.set(name, absent);
-    const isReplaced = plan.model.replacements.patternFor(to, name) !== null;
-    const reason = `${isReplaced ? '' : 'follows a unit '}replaced by ${to.name}`;
-    relocate(plan, { ...move, host, reason });
+    const isReplaced = plan.model.replacements.patternFor(unit, name) !== null;
+    const reason = `${isReplaced ? '' : 'follows a unit '}replaced by ${unit.name}`;
+    relocate(plan, move, host, reason);
   }
 }
 
 /** Evicts a unit and reserves another machine for it. */
-export function relocate(
-  plan: PlanState,
-  { unit, to, host, reason }: EvictionMove & { readonly host: Host; readonly reason: string },
-): void {
-  evict(plan, { unit, host, reason });
-  reserveHost(plan, unit, to);
+export function relocate(plan: PlanState, move: EvictionMove, from: Host, reason: string): void {
+  evict(plan, { unit: move.unit, host: from }, reason);
+  reserveHost(plan, move.unit, move.to);
 }
 
 /** Reserves room on the host, unless the unit is there already because it was global until now. */
@@ -238,14 +221,4 @@ function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   if (dataPredecessorsOf(snapshot, unit.name).length === 0) return;
   const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
-}
-
-/** Reserves a machine for a unit that is still stopping elsewhere, so that one is left for it. */
-function reserveBestHost(
-  plan: PlanState,
-  toPlace: UnitToPlace,
-  reservedHost: Host | undefined,
-): void {
-  const { best } = chooseHost(plan, toPlace, { endingOn: [], reservedHost });
-  if (best?.availability.type === 'free') reserveHost(plan, toPlace.unit, best.host);
 }

@@ -71,11 +71,13 @@ export function isMachineForgotten({ options }: PlanState, machine: string): boo
   return options.forgotten?.has(machine) === true && options.absentSince.has(machine);
 }
 
+export interface UnitOnHost {
+  readonly unit: UnitSpec;
+  readonly host: Host;
+}
+
 /** Evicts a unit from a present machine. It is placed again after it has ended there. */
-export function evict(
-  plan: PlanState,
-  { unit, host, reason }: { unit: UnitSpec; host: Host; reason: string },
-): void {
+export function evict(plan: PlanState, { unit, host }: UnitOnHost, reason: string): void {
   startTermination(host, unit.name, unit);
   plan.relocations.set(unit.name, { reason, to: null });
   plan.withdrawalReasons.set(copyKey(unit.name, host.id), reason);

@@ -5,10 +5,9 @@ import { addUnit, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import type { PlanState } from './plan-state.ts';
+import type { PlanState, UnitOnHost } from './plan-state.ts';
 import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
-import { rolloutPlannedMachine } from '../selection/planned-machine.ts';
-import { bestHost, scorerFor } from '../selection/score.ts';
+import { bestHost, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
 
 /** A unit that has to leave its machine, and the machine that can take it. */
 export interface EvictionMove {
@@ -54,14 +53,11 @@ export function checkReplacedUnits(plan: PlanState, unit: UnitSpec, host: Host):
   const [first] = replaced.sort(byName);
   if (first === undefined) return { type: 'free' };
   const leaving = withFollowers(plan, replaced, host);
-  const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host, leaving });
+  const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host }, leaving);
   if (typeof moves === 'string') {
     const pattern = replacements.patternFor(unit, first.name) ?? '';
-    const refusal = refusalBlaming(
-      first.name,
-      `is there, matches Replaces=${pattern}, and ${moves}`,
-    );
-    return { type: 'refused', refusal };
+    const what = `is there, matches Replaces=${pattern}, and ${moves}`;
+    return { type: 'refused', refusal: refusalBlaming(first.name, what) };
   }
   // Until a unit has reported a state, the leader could not tell when it has stopped.
   const arriving = leaving.filter(({ name }) => snapshot.states.get(name)?.has(host.id) !== true);
@@ -78,10 +74,8 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Place
     for (const name of terminatingUnitsMatching(host, glob).sort()) {
       if (replacements.patternFor(unit, name) === null) continue;
       if (unreadableUnits.has(name)) {
-        return refusalBlaming(
-          name,
-          `is there, matches Replaces=${glob.pattern}, and cannot be read`,
-        );
+        const what = `is there, matches Replaces=${glob.pattern}, and cannot be read`;
+        return refusalBlaming(name, what);
       }
       if (snapshot.assignments.get(name)?.get(host.id)?.role === 'released') {
         const what = `runs there until it runs elsewhere, and matches Replaces=${glob.pattern}`;
@@ -94,16 +88,12 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Place
 }
 
 /** Returns these units and all units on the host that depend on them through `MachineOf=`. */
-function withFollowers(
-  { model: { affinity } }: PlanState,
-  units: readonly UnitSpec[],
-  host: Host,
-): UnitSpec[] {
+function withFollowers({ model }: PlanState, units: readonly UnitSpec[], host: Host): UnitSpec[] {
   const leaving = new Map(units.map((unit) => [unit.name, unit]));
   for (let before = 0; before < leaving.size;) {
     before = leaving.size;
     for (const other of host.placed.values()) {
-      const follows = affinity.of(other.name).some((peer) => leaving.has(peer));
+      const follows = model.affinity.of(other.name).some((peer) => leaving.has(peer));
       if (follows && !host.incoming.has(other.name)) leaving.set(other.name, other);
     }
   }
@@ -111,11 +101,7 @@ function withFollowers(
 }
 
 /** Returns why one of the units cannot be moved, as the end of a sentence, or else null. */
-function immovableReason(
-  plan: PlanState,
-  unit: UnitSpec,
-  leaving: readonly UnitSpec[],
-): string | null {
+function immovableReason(plan: PlanState, unit: UnitSpec, leaving: UnitSpec[]): string | null {
   for (const { name, requirements } of leaving) {
     if (requirements.isGlobal) return `${name} is global`;
     if (name === unit.name || plan.model.affinity.of(unit.name).includes(name)) {
@@ -131,7 +117,8 @@ function immovableReason(
  */
 function tryMoves(
   plan: PlanState,
-  { unit, host, leaving }: { unit: UnitSpec; host: Host; leaving: readonly UnitSpec[] },
+  { unit, host }: UnitOnHost,
+  leaving: UnitSpec[],
 ): EvictionMove[] | string {
   const wasThere = host.placed.has(unit.name);
   for (const { name } of leaving) removeUnit(host, name);

@@ -65,8 +65,15 @@ export function resolveReleasedCopies(
   if (!hasFailedOn(plan.model, unit.name, holder)) return;
   const how = failureVerb(plan.model, unit.name, holder);
   const running = released.find(({ machine }) => canBecomeHolder(plan, unit, machine));
-  if (running !== undefined)
-    restoreHolder(plan, { unit, wanted, how, from: holder, to: running.machine });
+  if (running === undefined) return;
+  // The running released copy becomes the holder again, in place of the failed one.
+  const to = running.machine;
+  const [failedHost, runningHost] = [plan.model.hosts.get(holder), plan.model.hosts.get(to)];
+  if (failedHost !== undefined) removeUnit(failedHost, unit.name);
+  if (runningHost !== undefined) addUnit(runningHost, unit);
+  wanted.delete(holder);
+  wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${holder}` });
+  plan.withdrawalReasons.set(copyKey(unit.name, holder), `it ${how} there and runs on ${to}`);
 }
 
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
@@ -75,30 +82,4 @@ function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): bool
   if (!isSchedulable(host) || !isActive(state)) return false;
   const copy = assignedSpecOn(plan.model, unit.name, machine) ?? unit;
   return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
-}
-
-/** Makes a running released copy the holder again, in place of the failed one. */
-function restoreHolder(
-  plan: PlanState,
-  {
-    unit,
-    wanted,
-    how,
-    from,
-    to,
-  }: {
-    unit: UnitSpec;
-    wanted: DesiredPlacements;
-    how: 'failed' | 'ended';
-    from: string;
-    to: string;
-  },
-): void {
-  const { hosts } = plan.model;
-  const [failed, running] = [hosts.get(from), hosts.get(to)];
-  if (failed !== undefined) removeUnit(failed, unit.name);
-  if (running !== undefined) addUnit(running, unit);
-  wanted.delete(from);
-  wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${from}` });
-  plan.withdrawalReasons.set(copyKey(unit.name, from), `it ${how} there and runs on ${to}`);
 }

@@ -1,9 +1,8 @@
 import { amountOnMachine } from '@muster/core';
 import type { Assignment, UnitResources } from '@muster/core';
-import { assignmentsOf, evict } from './plan-state.ts';
-import type { PlanState } from './plan-state.ts';
+import { evict } from './plan-state.ts';
+import type { PlanState, UnitOnHost } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { findMovesOffHost } from './preempt.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
@@ -16,15 +15,19 @@ import {
   resourceShortage,
 } from '../hosts/host-resources.ts';
 
+/** A placed unit with a changed file. */
+interface Resized extends UnitOnHost {
+  /** The resources of its previous file. */
+  readonly before: UnitResources | null;
+}
+
 /**
  * Moves a unit whose changed file needs more than its machine has left, if another machine has
  * enough. Otherwise the unit stays, which is better than not running. If it needs a port that
  * another unit there has, it leaves in any case, because it could not run there.
  */
-export function relocateIfOutgrown(
-  plan: PlanState,
-  { unit, host, stored }: { unit: UnitSpec; host: Host; stored: Assignment },
-): void {
+export function relocateIfOutgrown(plan: PlanState, placed: UnitOnHost, stored: Assignment): void {
+  const { unit, host } = placed;
   const { resources } = unit.requirements;
   if (resources === null || !hasChanged(plan, unit.name, stored)) return;
   const before = resourcesBefore(plan, stored);
@@ -34,12 +37,11 @@ export function relocateIfOutgrown(
   if (reason === null) return;
   const moves = findMovesOffHost(plan, unit, host);
   if (moves === null) {
-    if (portConflict !== null) evict(plan, { unit, host, reason });
+    if (portConflict !== null) evict(plan, placed, reason);
     return;
   }
   for (const move of moves) {
-    const why = move.unit === unit ? reason : `follows ${unit.name}`;
-    relocate(plan, { ...move, host, reason: why });
+    relocate(plan, move, host, move.unit === unit ? reason : `follows ${unit.name}`);
   }
 }
 
@@ -51,10 +53,7 @@ function hasChanged({ model }: PlanState, name: string, stored: Assignment): boo
  * Returns a conflict over a port that the unit's new file adds, or null. If several units add a
  * port at once, the oldest gets it. A unit that had the port before, or runs with it, keeps it.
  */
-function newPortConflict(
-  plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
-): string | null {
+function newPortConflict(plan: PlanState, { unit, host, before }: Resized): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
   const ports = resources.ports.filter((port) => !hasPort(before, port));
@@ -77,10 +76,7 @@ function newPortConflict(
  * Returns why the machine cannot meet the unit's increased needs, or null. If several units grow at
  * once, the oldest are served first.
  */
-function growthShortage(
-  plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
-): string | null {
+function growthShortage(plan: PlanState, { unit, host, before }: Resized): string | null {
   const younger = [...host.placed.values()]
     .filter((other) => isOlder(unit, other) && isChangedOn(plan, other.name, host))
     .map(({ name }) => name);
@@ -92,7 +88,7 @@ function growthShortage(
  * @param without - units whose reservations do not count
  */
 export function shortageAfterGrowth(
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: UnitResources | null },
+  { unit, host, before }: Resized,
   without: ReadonlySet<string>,
 ): string | null {
   const { resources } = unit.requirements;
@@ -106,15 +102,13 @@ export function shortageAfterGrowth(
   );
   const isSameCpus = resources.allowedCpus?.option === before?.allowedCpus?.option;
   const allowedCpus = isSameCpus ? null : resources.allowedCpus;
-  const needed = {
-    name: unit.name,
-    requirements: { resources: { ...resources, needs, allowedCpus } },
-  };
+  const requirements = { resources: { ...resources, needs, allowedCpus } };
+  const needed = { name: unit.name, requirements };
   return resourceShortage(host.hostResources, needed, without)?.reason ?? null;
 }
 
 function isChangedOn(plan: PlanState, name: string, host: Host): boolean {
-  const stored = assignmentsOf(plan, name).find(({ machine }) => machine === host.id);
+  const stored = plan.model.snapshot.assignments.get(name)?.get(host.id);
   return stored !== undefined && hasChanged(plan, name, stored);
 }
 

@@ -18,15 +18,9 @@ export class UpTimer {
   readonly #now: number;
   readonly #before: UpSinceTimes | undefined;
 
-  constructor({
-    now,
-    arrivals,
-  }: {
-    readonly now: number;
-    readonly arrivals?: UpSinceTimes | undefined;
-  }) {
-    this.#now = now;
-    this.#before = arrivals;
+  constructor(options: { readonly now: number; readonly arrivals?: UpSinceTimes | undefined }) {
+    this.#now = options.now;
+    this.#before = options.arrivals;
   }
 
   /**

@@ -1,9 +1,8 @@
 import type { ClusterSnapshot } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import type { PlanOptions } from '../placement/plan.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
 import { buildModel } from './incremental-model.ts';
 import { planPlacements } from './plan-placements.ts';
-import type { Plan } from '../placement/plan.ts';
 
 /** The first part in which an incremental plan differs from a plan computed from scratch. */
 export interface PlanDifference {

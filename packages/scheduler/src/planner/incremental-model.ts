@@ -194,8 +194,7 @@ export class IncrementalModel {
 
   #updateAbsence(id: string): void {
     const isThere = this.#hosts.has(id) || this.#unreadableRecords.machines.has(id);
-    if (!isThere && this.#assigned.sets.has(id)) this.#absent.add(id);
-    else this.#absent.delete(id);
+    toggle(this.#absent, id, !isThere && this.#assigned.sets.has(id));
   }
 
   #readMachine(snapshot: ClusterSnapshot, id: string): void {
@@ -207,10 +206,8 @@ export class IncrementalModel {
       host.rank = -1;
       this.#hosts.delete(id);
     } else if (host === undefined) {
-      this.#hosts.set(
-        id,
-        emptyHost(machine, { index: this.#index, groupCounts: this.#groupCounts }),
-      );
+      const listeners = { index: this.#index, groupCounts: this.#groupCounts };
+      this.#hosts.set(id, emptyHost(machine, listeners));
     }
     this.#hasSchedulableChanged = true;
     this.#updateAbsence(id);
@@ -309,8 +306,7 @@ export class IncrementalModel {
       this.#replacements.forget(name);
     } else this.#specs.set(name, spec);
     this.#affinity.changed(name, before);
-    if (spec?.requirements.isGlobal === true) this.#globals.add(name);
-    else this.#globals.delete(name);
+    toggle(this.#globals, name, spec?.requirements.isGlobal === true);
     const replaces = (before?.replaces.length ?? 0) + (spec?.replaces.length ?? 0);
     if (replaces > 0) this.#haveReplacersChanged = true;
   }
@@ -390,11 +386,8 @@ export class IncrementalModel {
   }
 }
 
-function isKnownOn(
-  { assignments, states }: ClusterSnapshot,
-  name: string,
-  machine: string,
-): boolean {
+function isKnownOn(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
+  const { assignments, states } = snapshot;
   return assignments.get(name)?.has(machine) === true || states.get(name)?.has(machine) === true;
 }
 
@@ -479,11 +472,8 @@ function updateHostContents(
 }
 
 /** Whether the machine was assigned, or runs, an outdated version of the unit file. */
-function hasOtherContent(
-  { units, assignments, states }: ClusterSnapshot,
-  name: string,
-  machine: string,
-): boolean {
+function hasOtherContent(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
+  const { units, assignments, states } = snapshot;
   const current = units.get(name)?.hash;
   return [assignments, states].some((records) => {
     const hash = records.get(name)?.get(machine)?.hash;

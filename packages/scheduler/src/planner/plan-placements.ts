@@ -130,18 +130,14 @@ function unfinishedRelocations(
 function unitsToDecide(plan: PlanState): Unit[] {
   const { model, failing, turns, credentialTurns, checkRestarts, paused } = plan;
   const { unsettled, affinity, snapshot } = model;
-  const { rebalance, moves } = snapshot;
-  const moved = [...(rebalance?.moves ?? []), ...(moves?.moves ?? [])].flatMap(
-    (move) => move.units,
-  );
+  const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
+  const copies = [...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused];
   const names = new Set([
     ...unsettled,
     ...failing.moves.keys(),
     ...failing.recovered,
-    ...moved,
-    ...[...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused].map(
-      (copy) => parseCopyKey(copy).unit,
-    ),
+    ...moves.flatMap((move) => move.units),
+    ...copies.map((copy) => parseCopyKey(copy).unit),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
@@ -179,18 +175,16 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   const { model } = plan;
   const wanted: DesiredPlacements = new Map();
   for (const assignment of assignmentsOf(plan, unit.name)) {
-    if (assignment.isLeaving === true) continue;
-    const host = model.hosts.get(assignment.machine);
-    if (host === undefined && isMachineForgotten(plan, assignment.machine)) {
-      plan.withdrawalReasons.set(
-        copyKey(unit.name, assignment.machine),
-        'its machine was forgotten',
-      );
+    const { machine, isLeaving } = assignment;
+    if (isLeaving === true) continue;
+    const host = model.hosts.get(machine);
+    if (host === undefined && isMachineForgotten(plan, machine)) {
+      plan.withdrawalReasons.set(copyKey(unit.name, machine), 'its machine was forgotten');
       continue;
     }
     // An absent machine keeps its assignment: a short outage must not stop a global unit.
     if (host === undefined || host.placed.has(unit.name)) {
-      wanted.set(assignment.machine, { ...assignment, role: 'holder' });
+      wanted.set(machine, { ...assignment, role: 'holder' });
     }
   }
   const refuse = (host: Host): PlacementRefusal | null => rejectionReason(plan, unit, host);
@@ -203,11 +197,8 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
     wanted.set(host.id, { machine: host.id, role: 'holder', reason: 'global unit' });
   }
   if (wanted.size === 0) {
-    plan.unplaced.push({
-      unit: unit.name,
-      reason: 'no machine matches',
-      machines: collectRefusals(plan, unit.name, refuse),
-    });
+    const machines = collectRefusals(plan, unit.name, refuse);
+    plan.unplaced.push({ unit: unit.name, reason: 'no machine matches', machines });
   }
   addPlacementChange(plan, unit.name, wanted);
 }
@@ -217,9 +208,8 @@ function decideSingle(plan: PlanState, unit: UnitSpec): void {
   const movePlacements = plan.movePlacements.get(unit.name);
   if (movePlacements !== undefined) return addPlacementChange(plan, unit.name, movePlacements);
   const wanted: DesiredPlacements = new Map();
-  const current = assignmentsOf(plan, unit.name);
   let absentHolder: Assignment | null = null;
-  for (const assignment of current) {
+  for (const assignment of assignmentsOf(plan, unit.name)) {
     if (assignment.isLeaving === true || assignment.role === 'successor') continue;
     const host = model.hosts.get(assignment.machine);
     if (assignment.role === 'released') keepReleasedCopy(plan, wanted, assignment);
@@ -261,8 +251,7 @@ function keepOneHolder(
     if (other === kept) continue;
     wanted.delete(other.machine);
     const host = hosts.get(other.machine);
-    if (host === undefined) continue;
-    startTermination(host, name, specs.get(name) ?? null);
+    if (host !== undefined) startTermination(host, name, specs.get(name) ?? null);
   }
   return kept;
 }

@@ -1,7 +1,6 @@
 import type { Clock, Log } from '@muster/core';
-import type { PlanOptions } from '../placement/plan.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
-import type { Plan } from '../placement/plan.ts';
 import type { Planner } from './planner.ts';
 
 interface PlanCheckOptions {
@@ -30,10 +29,7 @@ export class PlanSelfCheck {
   }
 
   /** Makes a plan, and checks it if a check is due. */
-  checked(
-    planner: Planner,
-    { model, options }: { readonly model: Model; readonly options: PlanOptions },
-  ): Plan {
+  checked(planner: Planner, model: Model, options: PlanOptions): Plan {
     const { clock, log, observer, checkMs = everyMs } = this.#options;
     const plan = planner.plan(model, options);
     const began = clock.monotonic();

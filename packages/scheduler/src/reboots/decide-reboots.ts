@@ -11,23 +11,14 @@ import { decideRebootStep } from './steps.ts';
 export function decideReboots(context: RebootContext): (Reboot & RebootDecision)[] {
   const all = rebootsOf(context);
   const underWay = all.filter(({ task }) => task.state !== 'waiting');
-  const waiting = inOrder(
-    context,
-    all.filter(({ task }) => task.state === 'waiting'),
-  );
+  const waiting = all.filter(({ task }) => task.state === 'waiting');
   const decided = underWay.map((reboot) => {
-    return {
-      ...reboot,
-      ...decideRebootStep(
-        context,
-        reboot,
-        underWay.filter((other) => other !== reboot),
-      ),
-    };
+    const others = underWay.filter((other) => other !== reboot);
+    return { ...reboot, ...decideRebootStep(context, reboot, others) };
   });
   const isRetry = ({ id, task }: Reboot): boolean =>
     task.isUpdate === true && context.givenUp.includes(id);
-  for (const reboot of waiting) {
+  for (const reboot of inOrder(context, waiting)) {
     // A retry yields, or machines that keep failing would keep their zone ahead of all others.
     const hasToYield =
       isRetry(reboot) && underWay.some(({ task }) => task.group === reboot.task.group);

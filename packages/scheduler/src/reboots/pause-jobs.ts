@@ -6,11 +6,8 @@ import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 
 /** Returns the next step in pausing the jobs that stay on a machine during its reboot. */
 export function pauseJobsForReboot(model: Model, id: string, awaitsServices = true): JobPauseStep {
-  return nextJobPauseStep(
-    model,
-    triggeredJobs(model, model.assigned.get(id) ?? [], id),
-    awaitsServices,
-  );
+  const jobs = triggeredJobs(model, model.assigned.get(id) ?? [], id);
+  return nextJobPauseStep(model, jobs, awaitsServices);
 }
 
 /** The copies that are paused because their machine is about to reboot. */

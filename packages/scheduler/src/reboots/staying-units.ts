@@ -97,7 +97,7 @@ function departuresFrom(
 ): { readonly departures: readonly MoveDecision[]; readonly budget: DisruptionBudget } {
   const busy = new Set(unitsStoppedBy(allMoves(model.snapshot)));
   const budget = new DisruptionBudget(model, busy);
-  const leaving = { isForced, budget: readOnlyBudget(budget), busy, isTarget: () => true };
+  const leaving = { isForced, budget: readOnlyBudget(budget), busy };
   const departures = model.index.tentatively(() =>
     affinityGroupsOn(model, host).map((group) => decideMove(model, group, host, leaving)),
   );

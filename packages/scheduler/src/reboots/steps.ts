@@ -53,11 +53,8 @@ export function decideRebootStep(
       ? { why: machine === undefined ? absence : 'it goes down' }
       : prepare(context, reboot, machine, others);
   if (!isLate || decision.next !== undefined) return decision;
-  return withProblem(
-    task,
-    decision.why,
-    machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`,
-  );
+  const problem = machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`;
+  return withProblem(task, decision.why, problem);
 }
 
 function booted(context: RebootContext, task: RebootTask, machine: Machine): RebootDecision {
@@ -115,11 +112,8 @@ function prepare(
   const [failure] = task.isUpdate === true ? Object.values(task.failed ?? {}) : [];
   if (failure !== undefined && task.state === 'draining') {
     // The update may be the cause, because earlier machines were checked without these units.
-    return withProblem(
-      unpaused(task),
-      '`musterctl reboot` goes on nevertheless',
-      `a unit does not run where it was moved: ${failure}`,
-    );
+    const problem = `a unit does not run where it was moved: ${failure}`;
+    return withProblem(unpaused(task), '`musterctl reboot` goes on nevertheless', problem);
   }
   const unwanted = osUpdateBlocker(context, reboot);
   if (unwanted !== null) return { next: null, why: unwanted };
@@ -137,13 +131,8 @@ function prepare(
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
-  const {
-    group: _group,
-    zone: _zone,
-    version: _version,
-    kernel: _kernel,
-    ...facts
-  } = rebootMachineInfo(model.snapshot, machine);
+  const info = rebootMachineInfo(model.snapshot, machine);
+  const { group: _group, zone: _zone, version: _version, kernel: _kernel, ...facts } = info;
   if (task.state === 'rebooting') {
     const isOutdated =
       window?.end !== task.window?.end ||
@@ -151,10 +140,8 @@ function prepare(
       hasNewUnits(context, id);
     if (blocker === null && !isOutdated) return { why: machine.system?.staysUp ?? 'it may reboot' };
     const { window: _window, problem: _problem, ...rest } = task;
-    return {
-      next: { ...rest, state: 'draining', since: at },
-      why: blocker ?? 'its permission is out of date',
-    };
+    const why = blocker ?? 'its permission is out of date';
+    return { next: { ...rest, state: 'draining', since: at }, why };
   }
   if (other !== null) return holdUp(context, reboot, down, other);
   if (blocker !== null && task.pausesJobs !== true)
@@ -162,14 +149,8 @@ function prepare(
   if (blocker !== null || task.failedBefore === undefined) {
     return wait(context, reboot, blocker ?? 'it has not reported on its system yet');
   }
-  const next = {
-    ...task,
-    ...facts,
-    state: 'rebooting' as const,
-    since: at,
-    ...(window === null ? {} : { window }),
-  };
-  return { next, why: 'it may reboot' };
+  const next = { ...task, ...facts, state: 'rebooting' as const, since: at };
+  return { next: window === null ? next : { ...next, window }, why: 'it may reboot' };
 }
 
 function awaitedJob(

@@ -84,13 +84,9 @@ export function nextRolloutStep(
     .filter(
       ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
     );
+  const destroyedBy = { ...revision.origin, at: options.at };
   const writes = going.map(({ name, modRevision }) => {
-    return {
-      name,
-      expect: modRevision,
-      set: null,
-      destroyedBy: { ...revision.origin, at: options.at },
-    };
+    return { name, expect: modRevision, set: null, destroyedBy };
   });
   if (writes.length > 0) return { ...readiness, step: { type: 'units', project, writes } };
   const isOver =
@@ -110,18 +106,12 @@ function writingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  unavailable: ReadonlySet<string>,
+  unproven: ReadonlySet<string>,
 ): RolloutStep | null {
   const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const homes = homeWrites(snapshot, revision, due);
   if (homes.length > 0) return { type: 'homes', project, writes: homes };
-  const held = unitsWaitingForOrder(snapshot, {
-    project,
-    revision,
-    due,
-    blocked,
-    unproven: unavailable,
-  });
+  const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
   const writes = due
     .filter(({ name }) => !held.has(name))
     .map((unit) => rolloutUnitWrite(snapshot, revision, unit));

@@ -21,6 +21,16 @@ export function groupRejectionReason(
   return null;
 }
 
+/** Like `groupRejectionReason`, but checks a single unit as `rejectionReason` does. */
+export function unitOrGroupRejection(
+  context: { readonly model: Model },
+  group: readonly [UnitSpec, ...UnitSpec[]],
+  host: Host,
+): PlacementRefusal | null {
+  if (group.length === 1) return rejectionReason(context, group[0], host);
+  return groupRejectionReason(context, group, host);
+}
+
 /**
  * Returns the units that the machine can take without others leaving. Each group is taken
  * completely or not at all. If the first group does not fit, no other is taken. The host is not
@@ -100,11 +110,9 @@ function preemptionBlocker(
   host: Host,
 ): PlacementRefusal | null {
   if (unit.replaces.length === 0) return null;
+  const terminating = unit.replaces.flatMap((glob) => terminatingUnitsMatching(host, glob));
   const replaced = firstByName(
-    [
-      ...host.placed.keys(),
-      ...unit.replaces.flatMap((glob) => terminatingUnitsMatching(host, glob)),
-    ],
+    [...host.placed.keys(), ...terminating],
     (name) => context.model.replacements.patternFor(unit, name) !== null,
   );
   if (replaced !== undefined) return refusalBlaming(replaced, 'is there and would have to leave');

@@ -1,5 +1,12 @@
-import { meetsMetadataTest, metadataValue, dataPredecessorsOf, templateOf } from '@muster/core';
-import type { Preferences, SpreadPreference } from '@muster/core';
+import {
+  dataPredecessorsOf,
+  isRolledOut,
+  meetsMetadataTest,
+  metadataValue,
+  templateOf,
+  wantedRevision,
+} from '@muster/core';
+import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
@@ -271,4 +278,14 @@ function spreadScorer(
       return optimum;
     },
   };
+}
+
+/** Returns the machine that the preview of a project's unfinished rollout chose for the unit. */
+export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
+  for (const project of snapshot.projects.values()) {
+    if (isRolledOut(project)) continue;
+    const machine = wantedRevision(snapshot, project)?.planned?.get(name);
+    if (machine !== undefined) return machine;
+  }
+  return undefined;
 }

@@ -87,11 +87,8 @@ class Decision {
       ...movingUnits(model.snapshot),
       ...[...turns].map((turn) => parseCopyKey(turn).unit),
     ]);
-    this.#budget = new DisruptionBudget(
-      model,
-      new Set([...this.#busy, ...settling]),
-      sample?.instancesOf,
-    );
+    const stopping = new Set([...this.#busy, ...settling]);
+    this.#budget = new DisruptionBudget(model, stopping, sample?.instancesOf);
   }
 
   decide(): CredentialTurns {
@@ -182,10 +179,8 @@ class Decision {
     const { isGlobal, machineId } = spec.requirements;
     if (!allowsDowntime(spec)) {
       if (isGlobal || machineId !== null || moveOrderFor([spec]) === 'stop-first') {
-        return {
-          type: 'held',
-          reason: `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`,
-        };
+        const reason = `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`;
+        return { type: 'held', reason };
       }
       const reason = `${unit} has to move because of MaxUnavailable=0`;
       return this.#unlessRenewed(unit) ?? { type: 'move', unit, reason };

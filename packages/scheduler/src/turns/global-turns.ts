@@ -66,10 +66,8 @@ function restartCopies(
 ): TurnBlocker {
   const { name } = next;
   const settling = updated.filter(({ machine }) => !isAvailable(name, machine));
-  const budget = new DisruptionBudget(
-    model,
-    new Set(settling.map(({ machine }) => copyKey(name, machine))),
-  );
+  const stopping = new Set(settling.map(({ machine }) => copyKey(name, machine)));
+  const budget = new DisruptionBudget(model, stopping);
   // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
@@ -95,10 +93,8 @@ function restartCopies(
   }
   if (forRoutes !== null) return { type: 'busy', reason: forRoutes };
   const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
+  const limit = formatMaxUnavailable(next.requirements);
   if (!areUp || budget.hasCopyDown(name))
-    return {
-      type: 'busy',
-      reason: `${machineByMachine.reason} (${formatMaxUnavailable(next.requirements)})`,
-    };
+    return { type: 'busy', reason: `${machineByMachine.reason} (${limit})` };
   return { type: 'held', reason: 'MaxUnavailable=0 does not let it be down, and it is global' };
 }

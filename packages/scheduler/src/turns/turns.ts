@@ -133,10 +133,8 @@ class Turns {
     );
     for (const next of [...pending.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
       if (superseded.has(next.name)) {
-        this.#blockers.set(next.name, {
-          type: 'held',
-          reason: 'a newer revision is to change it',
-        });
+        const reason = 'a newer revision is to change it';
+        this.#blockers.set(next.name, { type: 'held', reason });
         continue;
       }
       const blocker =
