@@ -147,13 +147,8 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       sendError(res, shown, target === null ? undefined : fleetErrorBody);
     } finally {
       const { statusCode: status } = res;
-      if (
-        status === 403 ||
-        isMutatingRequest(method, permission) ||
-        permission.isAudited === true
-      ) {
-        audit.record({ req, path, caller, from, status });
-      }
+      const isAudited = isMutatingRequest(method, permission) || permission.isAudited === true;
+      if (status === 403 || isAudited) audit.record({ req, path, caller, from, status });
       // When the server closes, handlers that wait return early, without a complete response.
       if (closing.signal.aborted && !res.writableEnded) res.destroy();
     }

@@ -119,12 +119,8 @@ function checkCopy(asked: Asked, name: string): void {
 
 /** A run uses the machine's unit file, which can predate the limits, as after a restore. */
 function checkRun(asked: Asked): void {
-  const {
-    snapshot,
-    project,
-    params: { name = '' },
-    query,
-  } = asked;
+  const { snapshot, project, params, query } = asked;
+  const { name = '' } = params;
   checkCopy(asked, name);
   const states = query.getAll('machine').flatMap((id) => snapshot.states.get(name)?.get(id) ?? []);
   if (states.every(({ hash }) => isFileConfinedToProject(snapshot, project, hash))) return;

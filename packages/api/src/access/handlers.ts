@@ -91,11 +91,8 @@ async function postToken(
 ): Promise<NewTokenBody> {
   const request = await readValidJson(exchange, schemas.tokenRequest);
   const { role, project, name = null, validSeconds } = request;
-  if (
-    role === 'deployer' &&
-    project !== undefined &&
-    (await snapshotWithProjectLimits(units, project)) === null
-  ) {
+  const needsLimits = role === 'deployer' && project !== undefined;
+  if (needsLimits && (await snapshotWithProjectLimits(units, project)) === null) {
     throw new ConflictError(
       `project ${project} has no limits, so it can have no deployer: run "musterctl limits set ${project}" first`,
     );
@@ -125,12 +122,6 @@ function renderHolder(holder: Identity, now: number): IdentityBody {
   const { name, hostname, expiresAt, revoked } = holder;
   const byTime = expiresAt > now ? 'valid' : 'expired';
   const state = revoked === undefined ? byTime : 'revoked';
-  return {
-    name,
-    ...roleAndProjectOf(holder),
-    hostname,
-    state,
-    expiresAt,
-    revokedBy: revoked?.by ?? null,
-  };
+  const revokedBy = revoked?.by ?? null;
+  return { name, ...roleAndProjectOf(holder), hostname, state, expiresAt, revokedBy };
 }

@@ -7,10 +7,8 @@ import { HttpError } from '../http/http-error.ts';
 export const bytesChargedPerRecord = 1024;
 
 export function bytesChargedForUnits(units: number, texts: Iterable<string>): number {
-  return [...texts].reduce(
-    (sum, text) => sum + Buffer.byteLength(text),
-    units * bytesChargedPerRecord,
-  );
+  const textBytes = [...texts].reduce((sum, text) => sum + Buffer.byteLength(text), 0);
+  return units * bytesChargedPerRecord + textBytes;
 }
 
 const hourMs = 3600_000;

@@ -52,10 +52,8 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
   ): Buffer => {
     const kept = byView.get(snapshot.units);
     let judged = kept?.judged;
-    if (
-      judged === undefined ||
-      (judged.snapshot !== snapshot && judged.until <= clock.monotonic())
-    ) {
+    const isStale = judged && judged.snapshot !== snapshot && judged.until <= clock.monotonic();
+    if (judged === undefined || isStale) {
       const until =
         clock.monotonic() + Math.floor(snapshot.units.size / 1000) * judgedMsPerThousandUnits;
       judged = { snapshot, until, stuck: stuckRollingChanges(snapshot, explainer) };
@@ -104,11 +102,6 @@ function renderCauses(
     since: cause.since ?? null,
   }));
   const silence = silentSince === null ? {} : { silentSince };
-  return {
-    revision: snapshot.revision,
-    total: all.length,
-    causes,
-    ...(survey && { votes: quorumStatusOf(survey) }),
-    ...silence,
-  };
+  const quorum = survey && { votes: quorumStatusOf(survey) };
+  return { revision: snapshot.revision, total: all.length, causes, ...quorum, ...silence };
 }

@@ -36,13 +36,10 @@ export function getsLastGoodFile(
   unit: Wanted & Pick<Unit, 'desiredState'>,
   failure: ChangeFailure,
 ): boolean {
-  const files = holderAssignmentsOf(snapshot, unit.name).map((stored) =>
-    fileDuringHaltedChange(
-      snapshot,
-      { unit, failure },
-      { stored, present: stored.hash, isRestarted: true },
-    ),
-  );
+  const files = holderAssignmentsOf(snapshot, unit.name).map((stored) => {
+    const copy = { stored, present: stored.hash, isRestarted: true };
+    return fileDuringHaltedChange(snapshot, { unit, failure }, copy);
+  });
   if (files.length === 0) return fileForUnplacedUnit(snapshot, unit) !== unit.hash;
   return files.some((hash) => hash !== unit.hash);
 }

@@ -130,11 +130,8 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   if (!isStateForAssignment(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
   // Unhealthy copies may still serve, as with a wrong health check. Restart only the first one.
-  if (
-    outcome === 'failed' &&
-    state.check?.status === 'failing' &&
-    rollingChangeOf(snapshot, unit.name) !== null
-  ) {
+  const failsCheck = outcome === 'failed' && state.check?.status === 'failing';
+  if (failsCheck && rollingChangeOf(snapshot, unit.name) !== null) {
     const failure = blockingFailure(snapshot, unit);
     return failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
   }

@@ -39,7 +39,8 @@ export async function retryChange(writer: WriteContext, target: RetryTarget): Pr
         runAgain: [...restarted].flatMap(([name, isOnce]) => (isOnce ? name : [])).sort(),
       };
     }
-    written = Math.max(written, ...results.map(revisionOf));
+    for (const result of results)
+      if (result.type === 'written') written = Math.max(written, result.revision);
     for (const [i, { name, set }] of restarts.entries())
       if (results[i]?.type === 'written') restarted.set(name, set?.rerun !== undefined);
     if (restarts.length === 0 && plan.moves === null)
@@ -68,8 +69,4 @@ async function carryOut(
   if (restarts.length > 0) return registry.write(restarts);
   if (moves !== null) return [await registry.writeMoves(moves, snapshot.moves?.modRevision ?? 0)];
   return Promise.all(changes.map((change) => registry.writeChange(change)));
-}
-
-function revisionOf(result: UnitWriteResult): Revision {
-  return result.type === 'written' ? result.revision : 0;
 }

@@ -1,7 +1,7 @@
 import type { PolicyBody, PolicyPatch } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
-import { renderPolicy } from '../render/policy.ts';
+import { renderPolicy } from '../render/render.ts';
 
 /**
  * Changes the policy that the scheduler follows.

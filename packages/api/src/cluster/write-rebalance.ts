@@ -3,7 +3,7 @@ import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from 
 import type { PlanningWriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
-import { renderRebalance } from '../render/policy.ts';
+import { renderRebalance } from '../render/render.ts';
 
 const busy = 'the rebalance is being changed by others, try again';
 
@@ -65,9 +65,6 @@ function hasFailed({ end, moves }: Rebalance): boolean {
 }
 
 function alreadyRunning({ origin }: Rebalance): HttpError {
-  return new HttpError(
-    409,
-    'conflict',
-    `a rebalance is under way, asked for by ${origin.by}: it can be stopped, or waited for`,
-  );
+  const message = `a rebalance is under way, asked for by ${origin.by}: it can be stopped, or waited for`;
+  return new HttpError(409, 'conflict', message);
 }

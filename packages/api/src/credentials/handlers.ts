@@ -16,18 +16,19 @@ import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody, readSecretBody, readValidJson } from '../v1/check-body.ts';
 import { mayFetchCredential } from './credential-uses.ts';
-import { assertCredentialUsedOnlyByProject, setCredentialAsDeployer } from './deployer-writes.ts';
-import type { credentialOperations } from './operations.ts';
-import { normalizeCredentialValue } from './proxy-values.ts';
-import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
-import { renderProxyCredentialStatus } from './render-proxy-status.ts';
 import {
+  assertCredentialUsedOnlyByProject,
   credentialNotSetError,
   discardPreviousCredential,
   removeCredential,
   setCredential,
+  setCredentialAsDeployer,
   undoCredential,
 } from './write-credential.ts';
+import type { credentialOperations } from './operations.ts';
+import { normalizeCredentialValue } from './proxy-values.ts';
+import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
+import { renderProxyCredentialStatus } from './render-proxy-status.ts';
 import type { SetCredentialRequest } from './write-credential.ts';
 
 export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
@@ -46,12 +47,8 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
         const { origin } = writeContextOf(exchange, context);
         const { value, ...how } = await readValue(exchange);
         const name = nameIn(exchange);
-        const write = {
-          ...normalizeCredentialValue(name, value, clock.now()),
-          name,
-          origin,
-          ...how,
-        };
+        const content = normalizeCredentialValue(name, value, clock.now());
+        const write = { ...content, name, origin, ...how };
         const { project } = exchange.caller;
         const written =
           project === undefined
@@ -71,12 +68,10 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
       },
     },
     '/v1/credentials/{credential}/previous': {
-      DELETE: async (exchange) =>
-        sendJson(
-          exchange.res,
-          200,
-          await discardPreviousCredential(units, await ownName(exchange)),
-        ),
+      DELETE: async (exchange) => {
+        const name = await ownName(exchange);
+        sendJson(exchange.res, 200, await discardPreviousCredential(units, name));
+      },
     },
     '/v1/credentials/{credential}/restarts': {
       GET: snapshotHandler(context, (snapshot, exchange) => {
@@ -122,14 +117,10 @@ async function readValue(
 ): Promise<Pick<SetCredentialRequest, 'restartsUnits' | 'keepsPrevious'> & { value: Buffer }> {
   const body = await readSecretBody(exchange, credentialRequest, 3 * maxCredentialBytes);
   if (body !== null) {
+    const { restart: restartsUnits = true, keepPrevious: keepsPrevious = true } = body;
     const value = Buffer.from(body.value, 'base64');
     // Node skips characters that are not base64, which would store another value.
-    if (value.toString('base64') === body.value)
-      return {
-        value,
-        restartsUnits: body.restart ?? true,
-        keepsPrevious: body.keepPrevious ?? true,
-      };
+    if (value.toString('base64') === body.value) return { value, restartsUnits, keepsPrevious };
   }
   throw new InvalidInputError(
     'the body must be JSON with "value" in base64 on one line, and may have "restart": false or "keepPrevious": false',

@@ -1,17 +1,19 @@
 import { ConflictError, NotFoundError } from '@muster/core';
-import type { Credential, CredentialWrite, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from '@muster/core';
+import { hasProjectPrefix } from '@muster/core/confinement';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
 import {
   canTrialNewCredential,
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
 import { normalizeCredentialValue } from './proxy-values.ts';
+import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
 const maxNamedUnits = 10;
 
@@ -63,13 +65,10 @@ export async function setCredential(
  */
 export async function undoCredential(
   registry: UnitRegistry,
-  {
-    name,
-    origin,
-    isForced,
-  }: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
+  request: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
   budget?: WriteBudget,
 ): Promise<CredentialWrittenBody> {
+  const { name, origin, isForced } = request;
   const stored = await registry.credentials.read(name);
   if (stored === null) throw credentialNotSetError(name);
   const { credential: previous } = stored;
@@ -132,17 +131,13 @@ export async function removeCredential(
 ): Promise<CredentialWrittenBody> {
   const stored = await registry.credentials.record(name);
   if (stored === null) throw credentialNotSetError(name);
-  const units = [
-    ...(unitsByCredential((await registry.cluster()).snapshot()).get(name) ?? []),
-  ].sort();
+  const snapshot = (await registry.cluster()).snapshot();
+  const units = [...(unitsByCredential(snapshot).get(name) ?? [])].sort();
   if (units.length > 0) {
     const more = units.length > maxNamedUnits ? ` and ${units.length - maxNamedUnits} more` : '';
     const named = `${units.slice(0, maxNamedUnits).join(', ')}${more}`;
-    throw new HttpError(
-      409,
-      'in-use',
-      `${name} is named by ${named}: change or destroy these units first`,
-    );
+    const message = `${name} is named by ${named}: change or destroy these units first`;
+    throw new HttpError(409, 'in-use', message);
   }
   const revision = await registry.credentials.remove(name, stored.modRevision);
   if (revision === null) throw busy(name);
@@ -155,4 +150,61 @@ export function credentialNotSetError(name: string): NotFoundError {
 
 function busy(name: string): ConflictError {
   return new ConflictError(`the credential ${name} is being changed by others, try again`);
+}
+
+const maxCredentials = 32;
+
+/**
+ * Like `setCredential`, with a deployer's limit on the number. etcd cannot compare a count, so a
+ * new credential is removed again if concurrent requests have exceeded it. A crash may leave it.
+ */
+export async function setCredentialAsDeployer(
+  registry: UnitRegistry,
+  project: string,
+  write: SetCredentialRequest,
+  budget?: WriteBudget,
+): Promise<CredentialWrittenBody> {
+  const { name } = write;
+  const view = await registry.cluster();
+  const before = view.snapshot();
+  assertCredentialUsedOnlyByProject(before, project, name);
+  if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
+  const written = await setCredential(registry, write, budget);
+  if (written.result !== 'created') return written;
+  if (!isFull(await view.atLeast(written.revision, viewCatchUpMs), project, name)) return written;
+  // Retry the removal, because another request may have changed the credential by now.
+  for (;;) {
+    const left = await registry.credentials.record(name);
+    if (left === null || (await registry.credentials.remove(name, left.modRevision)) !== null)
+      break;
+  }
+  throw tooMany(project);
+}
+
+/**
+ * Refuses if a unit outside the project names the credential. Through `EnvironmentFile=`, the
+ * deployer's value could run code with that unit's rights.
+ */
+export function assertCredentialUsedOnlyByProject(
+  snapshot: ClusterSnapshot,
+  project: string,
+  name: string,
+): void {
+  const users = [...(unitsByCredential(snapshot).get(name) ?? [])];
+  const other = users.find((unit) => !projectOwnsUnitName(snapshot, project, unit));
+  if (other === undefined) return;
+  const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
+  throw new HttpError(403, 'forbidden', message);
+}
+
+function isFull({ credentials }: ClusterSnapshot, project: string, wanted: string): boolean {
+  const others = [...credentials.keys()].filter(
+    (name) => name !== wanted && hasProjectPrefix(project, name),
+  );
+  return others.length >= maxCredentials;
+}
+
+function tooMany(project: string): HttpError {
+  const message = `project ${project} can have ${maxCredentials} credentials: remove one, or put several values into one`;
+  return new HttpError(409, 'conflict', message);
 }

@@ -5,11 +5,8 @@ import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns an event if a failure was added or cleared, or more copies were rolled back. */
-export function rollingChangeEvent({
-  name,
-  before,
-  after,
-}: RecordChangeOf<'change'>): EventContent | null {
+export function rollingChangeEvent(change: RecordChangeOf<'change'>): EventContent | null {
+  const { name, before, after } = change;
   const [then, now] = [before?.failures ?? [], after?.failures ?? []];
   const event = (
     type: Extract<EventContent['type'], `change-${string}`>,
@@ -25,11 +22,8 @@ export function rollingChangeEvent({
     const back = describeRollback(failure.rolledBack.slice(known?.rolledBack.length ?? 0));
     if (known === undefined) {
       const why = describeChangeFailure({ ...failure, machine: shortMachineId(failure.machine) });
-      return event(
-        'change-failed',
-        failure,
-        `has failed: ${why}${back === null ? '' : `; ${back}`}`,
-      );
+      const suffix = back === null ? '' : `; ${back}`;
+      return event('change-failed', failure, `has failed: ${why}${suffix}`);
     }
     if (back !== null) return event('change-rolled-back', failure, `is ${back}`);
   }

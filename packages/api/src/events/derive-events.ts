@@ -81,12 +81,8 @@ function contentOf(change: RecordChange, transaction: TransactionContext): Event
       return rollingChangeEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
-      return {
-        ...emptyEventFields,
-        type: 'record-corrupt',
-        text: `the record ${key} does not parse: ${problem}`,
-        details: { key, problem },
-      };
+      const text = `the record ${key} does not parse: ${problem}`;
+      return { ...emptyEventFields, type: 'record-corrupt', text, details: { key, problem } };
     }
     case 'audit':
       return runEvent(change.entries);

@@ -4,11 +4,8 @@ import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null if the value is unchanged, for example when its trial period ends. */
-export function credentialEvent({
-  name,
-  before,
-  after,
-}: RecordChangeOf<'credential'>): EventContent | null {
+export function credentialEvent(change: RecordChangeOf<'credential'>): EventContent | null {
+  const { name, before, after } = change;
   const restartsUnits = after !== null && after.restartRevision === after.modRevision;
   const wasKeeping = before?.formerSlot !== undefined && !restartsUnits;
   if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;

@@ -1,9 +1,174 @@
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HistoryCompactedError, MusterError } from '@muster/core';
+import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
+import { formatSse, sseComment, sseRetry } from '@muster/protocol';
+import type { EventBody, EventsEnd, EventsError } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
+import { endStreamOnClientClose, startStream } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { EventStreams } from './event-streams.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
+import { formatEventCursor } from './cursor.ts';
+import type { EventCursor } from './cursor.ts';
+import { deriveEvents } from './derive-events.ts';
+import { readEventsRequest } from './event-query.ts';
+import type { EventsRequest } from './event-query.ts';
 import type { eventOperations } from './operations.ts';
 
-export function eventHandlers({ units, clock }: ApiContext): HandlersOf<typeof eventOperations> {
-  const events = new EventStreams({ history: units.history, clock });
-  return { '/v1/events': { GET: (exchange) => events.serve(exchange) } };
+/** Each stream needs its own watch in etcd. */
+const maxStreams = 100;
+const keepAliveMs = 15_000;
+const retryMs = 1000;
+
+/** Serves the events of the cluster as server-sent events. */
+export function eventHandlers(context: ApiContext): HandlersOf<typeof eventOperations> {
+  const limit = new StreamLimit(maxStreams, 'streams of events');
+  const serve = async (exchange: HttpExchange): Promise<void> => {
+    const { req, res, query } = exchange;
+    const header = req.headers['last-event-id'];
+    const request = readEventsRequest(query, typeof header === 'string' ? header : undefined);
+    await limit.run(async () => {
+      if (req.method === 'HEAD') begin(req, res).end();
+      else await streamEvents(exchange, context, request);
+    });
+  };
+  return { '/v1/events': { GET: serve } };
+}
+
+async function streamEvents(
+  exchange: HttpExchange,
+  { units, clock }: ApiContext,
+  { after, follow, isWanted }: EventsRequest,
+): Promise<void> {
+  const { req, res, signal } = exchange;
+  const reader = await units.history.open({ after: revisionBefore(after), follow, signal });
+  const position = typeof after === 'string' ? { revision: reader.after, index: null } : after;
+  const out = new EventOutput(begin(req, res), { clock, signal, isWanted, position });
+  if (follow) endStreamOnClientClose(req, res);
+  try {
+    await out.begin();
+    for await (const batch of reader.batches) await out.batch(batch);
+    if (!signal.aborted) await out.end();
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof MusterError)) throw error;
+    await out.fail(error);
+  } finally {
+    out.close();
+    res.end();
+  }
+}
+
+/** If the client has seen only some events of a transaction, the transaction is read again. */
+function revisionBefore(after: EventsRequest['after']): HistoryQuery['after'] {
+  if (typeof after === 'string') return after;
+  return after.index === null ? after.revision : after.revision - 1;
+}
+
+function begin(req: IncomingMessage, res: ServerResponse): ServerResponse {
+  startStream(req, res, 200, {
+    'Content-Type': 'text/event-stream; charset=utf-8',
+    'Cache-Control': 'no-store',
+  });
+  res.flushHeaders();
+  return res;
+}
+
+/** Serialises an event with its fields in a fixed order, which is easier for people to read. */
+function dataOf(event: EventBody): string {
+  const { id, revision, index, type, time, unit, machine, by, reason, text, details } = event;
+  const common = { id, revision, index, type, time, unit, machine, by, reason };
+  return JSON.stringify({ ...common, text, details });
+}
+
+interface EventOutputOptions extends Pick<EventsRequest, 'isWanted'> {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** The position up to which the client has already received events. */
+  readonly position: EventCursor;
+}
+
+/** Writes events to one client at its reading speed, and keep-alives when there are none. */
+class EventOutput {
+  readonly #res: ServerResponse;
+  readonly #options: EventOutputOptions;
+  readonly #closed = new AbortController();
+  readonly #start: EventCursor;
+  #position: EventCursor;
+  #sentId = '';
+  #isBlocked = false;
+
+  constructor(res: ServerResponse, options: EventOutputOptions) {
+    this.#res = res;
+    this.#options = options;
+    this.#start = options.position;
+    this.#position = options.position;
+  }
+
+  /** Sends the position at once, so that a client can resume even before its first event. */
+  async begin(): Promise<void> {
+    await this.#write(`${sseRetry(retryMs)}${this.#positionLine()}`);
+    void this.#keepAlive();
+  }
+
+  async batch(batch: ChangeBatch): Promise<void> {
+    const { isWanted } = this.#options;
+    const events = deriveEvents(batch).filter((event) => !this.#isSeen(event) && isWanted(event));
+    const last = events.at(-1);
+    if (last !== undefined) {
+      const lines = events.map((event) =>
+        formatSse({ id: event.id, event: event.type, data: dataOf(event) }),
+      );
+      this.#sentId = last.id;
+      await this.#write(lines.join(''));
+    }
+    this.#position = { revision: batch.revision, index: null };
+  }
+
+  async end(): Promise<void> {
+    const { revision } = this.#position;
+    const data: EventsEnd = { revision };
+    const id = formatEventCursor(this.#position);
+    await this.#write(formatSse({ id, event: 'end', data: JSON.stringify(data) }));
+  }
+
+  async fail(error: MusterError): Promise<void> {
+    const { code, message } = error;
+    const more = error instanceof HistoryCompactedError ? { oldest: error.oldest } : {};
+    const data: EventsError = { code, message, ...more };
+    await this.#write(formatSse({ event: 'error', data: JSON.stringify(data) }));
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #isSeen({ revision, index }: EventBody): boolean {
+    const { revision: seen, index: upTo } = this.#start;
+    return revision < seen || (revision === seen && (upTo === null || index <= upTo));
+  }
+
+  /** Moves the client's position forward even if no event has matched its filters. */
+  #positionLine(): string {
+    const id = formatEventCursor(this.#position);
+    if (id === this.#sentId) return sseComment;
+    this.#sentId = id;
+    return formatSse({ id });
+  }
+
+  async #keepAlive(): Promise<void> {
+    const { signal } = this.#closed;
+    while (!signal.aborted) {
+      await this.#options.clock.sleep(keepAliveMs, signal);
+      if (!signal.aborted && !this.#isBlocked) this.#res.write(this.#positionLine());
+    }
+  }
+
+  async #write(text: string): Promise<void> {
+    if (this.#res.write(text)) return;
+    this.#isBlocked = true;
+    await once(this.#res, 'drain', { signal: this.#options.signal });
+    this.#isBlocked = false;
+  }
 }

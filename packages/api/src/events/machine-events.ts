@@ -35,12 +35,8 @@ export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | 
     return { ...common, type: 'machine-back', time, text };
   }
   if (changes.length === 0) return null;
-  return {
-    ...common,
-    type: 'machine-changed',
-    time,
-    text: `machine ${name}: ${changes.join(', ')}`,
-  };
+  const text = `machine ${name}: ${changes.join(', ')}`;
+  return { ...common, type: 'machine-changed', time, text };
 }
 
 function leftReason(before: Machine | null): string {
@@ -101,15 +97,9 @@ export function machineMetadataEvent(change: RecordChangeOf<'settings'>): EventC
   if (phrases.length === 0) return null;
   const { by = null, at: time = null } = after?.origin ?? {};
   const whose = by === null ? '' : `, by ${by}`;
-  return {
-    ...emptyEventFields,
-    type: 'metadata-changed',
-    time,
-    machine,
-    by,
-    text: `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`,
-    details: recordTransition(change, ({ metadata }) => metadata),
-  };
+  const text = `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`;
+  const details = recordTransition(change, ({ metadata }) => metadata);
+  return { ...emptyEventFields, type: 'metadata-changed', time, machine, by, text, details };
 }
 
 /**

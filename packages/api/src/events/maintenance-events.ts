@@ -7,6 +7,8 @@ type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {
   readonly type: MaintenanceEventType;
 };
 
+const nobody = { time: null, by: null, reason: null };
+
 /** Returns null when nothing has changed for the machine, such as when it is cordoned again. */
 export function maintenanceEvent(change: Change): EventContent | null {
   const content = rebootContent(change) ?? contentOf(change);
@@ -24,7 +26,6 @@ export function maintenanceEvent(change: Change): EventContent | null {
 
 function contentOf({ machine, before, after }: Change): Content | null {
   const name = `machine ${shortMachineId(machine)}`;
-  const nobody = { time: null, by: null, reason: null };
   const { cordon, task } = after ?? {};
   if (task !== undefined && task.state !== before?.task?.state) {
     if (task.state === 'drained') {
@@ -48,7 +49,6 @@ function contentOf({ machine, before, after }: Change): Content | null {
 /** Describes the steps of a reboot, except its drain, which `contentOf` covers. */
 function rebootContent({ machine, before, after }: Change): Content | null {
   const name = `machine ${shortMachineId(machine)}`;
-  const nobody = { time: null, by: null, reason: null };
   const [last, task] = [before?.task, after?.task].map((each) =>
     each?.type === 'reboot' ? each : undefined,
   );
@@ -59,23 +59,14 @@ function rebootContent({ machine, before, after }: Change): Content | null {
   }
   const { problem, state, since: time, origin } = task;
   if (problem !== undefined && problem !== last?.problem) {
-    return {
-      type: 'reboot-problem',
-      ...nobody,
-      reason: problem,
-      text: `${name} has a problem: ${problem}`,
-    };
+    const text = `${name} has a problem: ${problem}`;
+    return { type: 'reboot-problem', ...nobody, reason: problem, text };
   }
   if (state === last?.state || state === 'draining') return null;
   if (state === 'rebooting')
     return { type: 'reboot-permitted', ...nobody, time, text: `${name} may reboot` };
   if (state === 'checking')
     return { type: 'reboot-checking', ...nobody, time, text: `${name} has booted, and is checked` };
-  return {
-    type: 'reboot-requested',
-    ...nobody,
-    time,
-    by: origin.by,
-    text: `${origin.by} has asked to reboot ${name}`,
-  };
+  const text = `${origin.by} has asked to reboot ${name}`;
+  return { type: 'reboot-requested', ...nobody, time, by: origin.by, text };
 }

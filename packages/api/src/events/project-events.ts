@@ -19,20 +19,13 @@ export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): Eve
 }
 
 /** Returns an event if a rollout is complete or the project is gone, and otherwise null. */
-export function projectEvent({
-  project,
-  before,
-  after,
-}: RecordChangeOf<'project'>): EventContent | null {
+export function projectEvent(change: RecordChangeOf<'project'>): EventContent | null {
+  const { project, before, after } = change;
   if (before === null) return null;
   const details = { project, number: before.revision };
   if (after === null) {
-    return {
-      ...emptyEventFields,
-      type: 'project-destroyed',
-      text: `project ${project} is gone`,
-      details,
-    };
+    const text = `project ${project} is gone`;
+    return { ...emptyEventFields, type: 'project-destroyed', text, details };
   }
   if (isRolledOut(before) || !isRolledOut(after)) return null;
   const text = `revision ${after.revision} of project ${project} is rolled out`;

@@ -71,9 +71,7 @@ function requestPhrases(before: Unit, after: Unit, machines: readonly MachineReq
   const counted = requestByCounter(before, after);
   return [
     ...contentPhrase(before, after),
-    ...(before.desiredState === after.desiredState
-      ? []
-      : [`to be ${after.desiredState} (was ${before.desiredState})`]),
+    ...desiredStatePhrase(before, after),
     ...(counted === null ? [] : [`${counted} asked for`]),
     ...machines.map(({ machine, what }) => `${what} asked for on ${shortMachineId(machine)}`),
   ];
@@ -92,6 +90,11 @@ function requestByCounter(
   if (after.restarts <= before.restarts) return null;
   if (after.desiredState === 'launched') return 'restart';
   return after.desiredState === before.desiredState ? 'stop' : null;
+}
+
+function desiredStatePhrase(before: CountedRequest, after: CountedRequest): string[] {
+  if (before.desiredState === after.desiredState) return [];
+  return [`to be ${after.desiredState} (was ${before.desiredState})`];
 }
 
 function contentPhrase(before: { hash: string }, after: { hash: string }): string[] {
@@ -153,9 +156,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
   const what = [
     ...(before.role === after.role ? [] : [`now ${after.role} (was ${before.role})`]),
     ...contentPhrase(before, after),
-    ...(before.desiredState === after.desiredState
-      ? []
-      : [`to be ${after.desiredState} (was ${before.desiredState})`]),
+    ...desiredStatePhrase(before, after),
     ...(counted === null ? [] : [counted === 'stop' ? 'to be stopped' : 'to be restarted']),
     ...((after.starts ?? 0) > (before.starts ?? 0) ? ['to be started where it is down'] : []),
   ];
@@ -269,14 +270,6 @@ export function runEvent(entries: readonly AuditEntry[]): EventContent | null {
   const { id, unit, machine, program } = run;
   const { by, at: time = null } = run.origin;
   const text = `${by} runs ${program === null ? unit : `${escapeControls(program)} in a copy of ${unit}`}`;
-  return {
-    type: 'run-begun',
-    time,
-    unit,
-    machine,
-    by,
-    reason: null,
-    text,
-    details: { id, program },
-  };
+  const details = { id, program };
+  return { type: 'run-begun', time, unit, machine, by, reason: null, text, details };
 }

@@ -1,5 +1,13 @@
-import { maxPackedManifestBytes, packManifest, unpackManifest } from '@muster/client';
-import { NotFoundError } from '@muster/core';
+import {
+  ApiError,
+  maxPackedManifestBytes,
+  packManifest,
+  unpackManifest,
+  UnreachableError,
+} from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { messageOf, NotFoundError } from '@muster/core';
+import type { Machine } from '@muster/core';
 import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
@@ -14,9 +22,7 @@ import { StreamLimit } from '../http/stream-limit.ts';
 import { BinaryTransfer } from '../http/transfer.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
 import { checkBody, checkQuery } from '../v1/check-body.ts';
-import { tryMachinesInOrder } from './try-machines.ts';
-import type { TreeOperation } from './try-machines.ts';
-import { machinesWithTree, rankKeepersForUpload } from './holders.ts';
+import { formatMachineName, machinesWithTree, rankKeepersForUpload } from './holders.ts';
 import { awaitKeepers, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
@@ -25,6 +31,7 @@ import {
   renderTrees,
   scopeDownloadKeysToProject,
 } from './render-trees.ts';
+import { peerUnreachableError } from '../http/peers.ts';
 
 /** One request about the content of a tree. */
 interface TreeRequest extends ApiContext {
@@ -185,11 +192,8 @@ function readManifest({ exchange, digest }: TreeRequest, packed: Uint8Array): Pr
 
 function assertFits(length: number): void {
   if (length <= maxPackedManifestBytes) return;
-  throw new HttpError(
-    413,
-    'too-large',
-    `the manifest has more than ${maxPackedManifestBytes} bytes`,
-  );
+  const message = `the manifest has more than ${maxPackedManifestBytes} bytes`;
+  throw new HttpError(413, 'too-large', message);
 }
 
 const maxStreams = 4;
@@ -217,5 +221,80 @@ class FileStreams {
       new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
     this.#byWorker.set(name, own);
     return own.run(() => this.#toWorkers.run(stream));
+  }
+}
+
+/** One operation on a tree, in two forms: for the local store, and for another machine's API. */
+interface TreeOperation<T> {
+  readonly here: (store: TreeStore) => Promise<T>;
+  readonly there: (client: ApiClient) => Promise<T>;
+  /** Whether a failure may still be retried on another machine. By default it may. */
+  readonly canRepeat?: () => boolean;
+}
+
+/** Error codes of another machine that are passed on to the client. Any other becomes a 502. */
+const passedCodes: ReadonlySet<string> = new Set([
+  'busy',
+  'conflict',
+  'files-few-copies',
+  'files-mismatch',
+  'files-no-space',
+  'invalid-input',
+  'no-keeper',
+  'not-found',
+  'store-full',
+  'store-unavailable',
+  'store-untrusted',
+  'tree-missing',
+]);
+
+/**
+ * Tries the machines one after the other, until one succeeds. Each uses only its own store, so a
+ * request is forwarded at most once.
+ * @param none - is thrown if there is no machine to ask
+ * @throws the first refusal, or else the error that the first machine is unreachable
+ */
+async function tryMachinesInOrder<T>(
+  context: ApiContext & { readonly signal: AbortSignal },
+  machines: readonly Machine[],
+  question: TreeOperation<T>,
+  none: unknown,
+): Promise<T> {
+  const { self, trees, signal } = context;
+  const failures: unknown[] = [];
+  for (const machine of machines) {
+    try {
+      if (machine.id !== self.machineId) return await askPeer(context, machine, question.there);
+      if (trees !== undefined) return await question.here(trees);
+    } catch (error) {
+      if (signal.aborted || question.canRepeat?.() === false) throw error;
+      failures.push(error);
+    }
+  }
+  const isSilence = (error: unknown): boolean =>
+    error instanceof HttpError && error.code === 'machine-unreachable';
+  throw failures.find((error) => !isSilence(error)) ?? failures[0] ?? none;
+}
+
+async function askPeer<T>(
+  { peers }: ApiContext,
+  machine: Machine,
+  ask: TreeOperation<T>['there'],
+): Promise<T> {
+  const name = `machine ${formatMachineName(machine)}`;
+  if (machine.apiUrl === null) {
+    throw peerUnreachableError(
+      `${name} has no TCP address: add one to its api.listen, or run this there`,
+    );
+  }
+  const client = await peers(machine.id, machine.apiUrl);
+  try {
+    return await ask(client);
+  } catch (cause) {
+    if (cause instanceof ApiError && passedCodes.has(cause.code)) {
+      throw new HttpError(cause.status, cause.code, cause.message, { cause });
+    }
+    const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
+    throw peerUnreachableError(`${name} ${what}: ${messageOf(cause)}`, cause);
   }
 }

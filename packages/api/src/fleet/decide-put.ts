@@ -46,10 +46,8 @@ type PutDecision =
 /** @param name - the unit name in the URL */
 export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequest | PutRefusal {
   if (body.name !== '' && body.name !== name) {
-    return refuse(
-      400,
-      `name in URL ${quoted(name)} differs from unit name in request body ${quoted(body.name)}`,
-    );
+    const message = `name in URL ${quoted(name)} differs from unit name in request body ${quoted(body.name)}`;
+    return refuse(400, message);
   }
   const problem = checkUnitName(name) ?? reservedNameProblem(name);
   if (problem !== null) return refuse(400, problem);
@@ -99,42 +97,25 @@ export function decideFleetPut(
   const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
   const replace =
     (current !== null && isNewContent) || storedFailureOfUnitFile({ changes }, wanted) === null;
-  const decision = decideUnitWrite(
-    { ...request, replace },
-    {
-      current,
-      template: null,
-      templateProject,
-      placements,
-      changes,
-      origin,
-      requestId: '',
-    },
-  );
+  const writeContext = { current, template: null, templateProject, placements, changes, origin };
+  const decision = decideUnitWrite({ ...request, replace }, { ...writeContext, requestId: '' });
   if (decision.type === 'refused') {
     const { status, code, reason } = decision.problem;
     // Uses the text of fleet, without muster's hint to an option that fleet does not have.
-    return refuse(
-      status,
-      code === 'template' ? `cannot activate template "${request.name}"` : reason,
-    );
+    const message = code === 'template' ? `cannot activate template "${request.name}"` : reason;
+    return refuse(status, message);
   }
   const status = isContentWritten ? 201 : 204;
   return { type: 'settled', status, write: decision.type === 'write' ? decision.write : null };
 }
 
-function requestOf({
-  name,
-  content,
-  ...put
-}: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> | PutRefusal {
+function requestOf(put: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> | PutRefusal {
+  const { name, content } = put;
   const wanted = put.desiredState === '' ? 'inactive' : put.desiredState;
   const desiredState = desiredStates.find((state) => state === wanted);
   if (desiredState === undefined) {
-    return refuse(
-      400,
-      `invalid desiredState ${quoted(wanted)}: must be ${desiredStates.join(', ')}`,
-    );
+    const message = `invalid desiredState ${quoted(wanted)}: must be ${desiredStates.join(', ')}`;
+    return refuse(400, message);
   }
   return {
     name,

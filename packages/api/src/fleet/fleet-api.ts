@@ -113,11 +113,7 @@ export class FleetApi {
         return this.#machines(exchange);
       case 'units':
         onlyGet(exchange);
-        return this.#list(exchange, {
-          field: 'units',
-          what: 'units',
-          rows: (snapshot) => unitRows(snapshot),
-        });
+        return this.#list(exchange, { field: 'units', what: 'units', rows: unitRows });
       case 'unit':
         return this.#unit(exchange, target.name);
       case 'states':

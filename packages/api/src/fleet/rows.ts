@@ -6,6 +6,7 @@ import type {
   Metadata,
   Unit,
   UnitDetail,
+  UnitOption,
   UnitState,
 } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
@@ -66,10 +67,8 @@ export function unitRows(snapshot: ClusterSnapshot): UnitRow[] {
 /** The states of units on machines, sorted by unit and machine. */
 export function stateRows(snapshot: ClusterSnapshot, filter: StateFilter): StateRow[] {
   const rows: StateRow[] = [];
-  const units =
-    filter.unit === null
-      ? snapshot.states.values()
-      : [snapshot.states.get(filter.unit) ?? none].values();
+  const { states } = snapshot;
+  const units = filter.unit === null ? states.values() : [states.get(filter.unit) ?? none];
   for (const byMachine of units) {
     for (const state of byMachine.values()) {
       if (filter.machine !== null && state.machine !== filter.machine) continue;
@@ -192,18 +191,12 @@ function inOrder<T extends ListingRow>(rows: T[]): T[] {
 
 /** The JSON bodies of fleet's API. Empty fields are omitted. */
 
-interface FleetOption {
-  readonly section: string;
-  readonly name: string;
-  readonly value: string;
-}
-
 interface FleetUnit {
   readonly currentState?: DesiredState;
   readonly desiredState: DesiredState;
   readonly machineID?: string;
   readonly name: string;
-  readonly options?: readonly FleetOption[];
+  readonly options?: readonly UnitOption[];
 }
 
 interface FleetUnitState {

@@ -94,11 +94,6 @@ export function writeContextOf(
   context: ApiContext,
 ): PlanningWriteContext {
   const { units, explainer, self, clock } = context;
-  return {
-    units,
-    explainer,
-    clock,
-    signal,
-    origin: requestOrigin(req, self.hostname, clock.now()),
-  };
+  const origin = requestOrigin(req, self.hostname, clock.now());
+  return { units, explainer, clock, signal, origin };
 }

@@ -40,16 +40,10 @@ export function handleMalformedRequests(
 
 /** Returns null for errors outside of HTTP: the connection broke, or the TLS handshake failed. */
 function statusOf(code = ''): number | null {
-  switch (code) {
-    case 'HPE_HEADER_OVERFLOW':
-      return 431;
-    case 'HPE_CHUNK_EXTENSIONS_OVERFLOW':
-      return 413;
-    case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return 408;
-    default:
-      return code.startsWith('HPE_') ? 400 : null;
-  }
+  if (code === 'HPE_HEADER_OVERFLOW') return 431;
+  if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW') return 413;
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return 408;
+  return code.startsWith('HPE_') ? 400 : null;
 }
 
 function endWith(socket: Duplex, status: number, message: string): void {

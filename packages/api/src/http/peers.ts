@@ -157,12 +157,8 @@ export async function proxyToPeer(
   { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
 ): Promise<void> {
   const apiUrl = await findPeerApiUrl(machine, context.units);
-  const { body, ...head } = await getFromPeer(context, {
-    machine,
-    apiUrl,
-    path,
-    signal: exchange.signal,
-  });
+  const { signal } = exchange;
+  const { body, ...head } = await getFromPeer(context, { machine, apiUrl, path, signal });
   await sendStream(exchange, body, { ...head, follow });
 }
 

@@ -66,7 +66,5 @@ function decode(segment: string): string {
 
 /** With this type the compiler compares handlers with the operations that describe them. */
 export type HandlersOf<Operations> = {
-  readonly [Path in keyof Operations]: {
-    readonly [Method in keyof Operations[Path]]: (exchange: HttpExchange) => Promise<void>;
-  };
+  readonly [Path in keyof Operations]: { readonly [Method in keyof Operations[Path]]: Handler };
 };

@@ -23,10 +23,8 @@ export async function* localJournal(
   const query = { ...readJournalQuery(search), output: 'json', forMerge: { moreUnits, cursor } };
   yield jsonLines([{ type: 'clock', now: Math.floor(clock.now()) }]);
   try {
-    for await (const entries of splitLines(
-      inspector.journal(unit, query, signal),
-      maxEntryLength,
-    )) {
+    const pieces = inspector.journal(unit, query, signal);
+    for await (const entries of splitLines(pieces, maxEntryLength)) {
       const lines = entries.map((entry) =>
         entry === null ? '{"type":"too-large"}\n' : `{"type":"entry","fields":${entry}}\n`,
       );

@@ -68,18 +68,11 @@ async function* remoteJournal(
   void endWhenSilent();
   try {
     const path = `/v1/local/journal?${query}`;
-    const { status, body } = await getFromPeer(context, {
-      machine,
-      apiUrl,
-      path,
-      signal: call.signal,
-    });
+    const request = { machine, apiUrl, path, signal: call.signal };
+    const { status, body } = await getFromPeer(context, request);
     if (isTooOld({ status })) {
-      throw new HttpError(
-        502,
-        'machine-too-old',
-        'its musterd is too old for this, or refuses this server',
-      );
+      const message = 'its musterd is too old for this, or refuses this server';
+      throw new HttpError(502, 'machine-too-old', message);
     }
     if (status !== 200) throw new HttpError(502, 'bad-answer', `it answers with status ${status}`);
     for await (const piece of body) {

@@ -59,11 +59,8 @@ export function validateJournalSelection(
   if (names.length === 0) throw new NotFoundError(`${owner} has no units`);
   if (sources.size === 0 && follow !== true) {
     const where = machine === undefined ? 'any machine' : 'that machine';
-    throw new HttpError(
-      409,
-      'not-placed',
-      `none of these units is on ${where}, or was there lately`,
-    );
+    const message = `none of these units is on ${where}, or was there lately`;
+    throw new HttpError(409, 'not-placed', message);
   }
   const holders = [...sources.values()].filter((stays) => [...stays.values()].includes(null));
   if (holders.length > maxMergedJournals) {

@@ -1,5 +1,5 @@
 import { NotFoundError, tryParseUnitFile, shortList } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot, Machine } from '@muster/core';
 import {
   confineUnit,
   hasProjectPrefix,
@@ -94,17 +94,11 @@ function assertStillAllowed(limits: ProjectLimits, { name, text }: NamedUnitFile
 /** Refuses limits that leave a running unit no machine. It would be stopped at once. */
 function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): void {
   const { machines, settings, units, assignments, homes } = snapshot;
-  const allowed = [...machines.values()]
-    .filter(
-      (each) =>
-        projectMachineMismatch(limits, mergedMetadata(each, settings.get(each.id))) === null,
-    )
-    .map(({ id }) => id);
+  const isAllowed = (machine: Machine): boolean =>
+    projectMachineMismatch(limits, mergedMetadata(machine, settings.get(machine.id))) === null;
+  const allowed = [...machines.values()].filter(isAllowed).map(({ id }) => id);
   const stranded = [...units.values()]
-    .filter(
-      ({ project, desiredState }) =>
-        project?.name === limits.project && desiredState === 'launched',
-    )
+    .filter((unit) => unit.project?.name === limits.project && unit.desiredState === 'launched')
     .map(({ name }) => name)
     .filter((name) => {
       if (![...(assignments.get(name)?.keys() ?? [])].some((id) => machines.has(id))) return false;

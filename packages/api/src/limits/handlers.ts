@@ -27,11 +27,8 @@ export function limitsHandlers(
             'limits need a cluster that "musterctl init" has made: in this one, a unit could get around them through etcd or the API';
           throw new HttpError(409, 'no-authority', message);
         }
-        sendJson(
-          exchange.res,
-          200,
-          await setLimits(writeContextOf(exchange, context), project, request),
-        );
+        const body = await setLimits(writeContextOf(exchange, context), project, request);
+        sendJson(exchange.res, 200, body);
       },
       DELETE: async (exchange) => {
         const writer = writeContextOf(exchange, context);

@@ -60,20 +60,13 @@ export function overlappingPorts(
 function nameProblem(project: string): string | null {
   if (!isConfinableProjectName(project))
     return `project ${project} cannot be confined: choose a name with single dashes between its words`;
-  if (
-    isProjectUnitName(project, `${projectPrefix(project)}a.service`) &&
-    !reservedProjects.test(project)
-  )
-    return null;
+  const hasUsablePrefix = isProjectUnitName(project, `${projectPrefix(project)}a.service`);
+  if (hasUsablePrefix && !reservedProjects.test(project)) return null;
   return `names that begin with ${projectPrefix(project)} belong to systemd or muster: choose another name for the project`;
 }
 
-function requestProblem({
-  ports = [],
-  hosts = [],
-  machines = [],
-  denyAddresses = [],
-}: LimitsRequest): string | null {
+function requestProblem(request: LimitsRequest): string | null {
+  const { ports = [], hosts = [], machines = [], denyAddresses = [] } = request;
   const reversed = ports.find(({ first, last }) => first > last);
   if (reversed !== undefined)
     return `the ports ${formatPortSpan(reversed)} are no range: write the lower one first`;

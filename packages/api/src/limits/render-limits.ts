@@ -10,10 +10,7 @@ import { quotaUsageOfFiles } from './quota.ts';
 export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
   const limits = [...snapshot.limits.values()]
     .sort((a, b) => (a.project < b.project ? -1 : 1))
-    .map((stored) => {
-      const { modRevision: _, ...each } = stored;
-      return renderLimits(snapshot, each);
-    });
+    .map(({ modRevision: _, ...each }) => renderLimits(snapshot, each));
   return { revision: snapshot.revision, limits };
 }
 

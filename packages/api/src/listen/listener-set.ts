@@ -88,11 +88,8 @@ export class ListenerSet {
 
   constructor(options: ListenerSetOptions) {
     this.#options = options;
-    const { timeouts } = options;
-    this.#httpServer = prepareServer(
-      createHttpServer({ ...timeouts, ...upgradeOptions }, this.#handle),
-      this.#handle,
-    );
+    const server = createHttpServer({ ...options.timeouts, ...upgradeOptions }, this.#handle);
+    this.#httpServer = prepareServer(server, this.#handle);
   }
 
   /**
@@ -173,20 +170,9 @@ export class ListenerSet {
     const demands = { requestCert: true, rejectUnauthorized, ...protocol };
     try {
       createSecureContext({ ...tls, ...protocol });
-      const { timeouts } = this.#options;
-      this.#httpsServer ??= prepareServer(
-        createHttpsServer(
-          {
-            keepAliveTimeout: peerKeepAliveMs,
-            ...timeouts,
-            ...upgradeOptions,
-            ...tls,
-            ...demands,
-          },
-          this.#handle,
-        ),
-        this.#handle,
-      );
+      const timeouts = { keepAliveTimeout: peerKeepAliveMs, ...this.#options.timeouts };
+      const settings = { ...timeouts, ...upgradeOptions, ...tls, ...demands };
+      this.#httpsServer ??= prepareServer(createHttpsServer(settings, this.#handle), this.#handle);
     } catch (cause) {
       throw new InvalidInputError(`the certificates cannot be used: ${messageOf(cause)}`, {
         cause,
@@ -303,12 +289,8 @@ class Change {
     // A listener that this change removes can block the new address, as `tcp:0.0.0.0:80` blocks
     // `tcp:127.0.0.1:80`. It has to stop listening first.
     for (const [key, listener] of this.#before) {
-      if (
-        keys.has(key) ||
-        listener.address === null ||
-        !listenAddressesCollide(listener.address, address)
-      )
-        continue;
+      if (keys.has(key) || listener.address === null) continue;
+      if (!listenAddressesCollide(listener.address, address)) continue;
       listener.stopListening();
       this.#stopped.add(listener);
     }

@@ -1,20 +1,18 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { Clock, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
 import { sendJsonText } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { ResponseCache, toJson } from '../http/response-cache.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 import { ListHistory } from './list-history.ts';
 import { snapshotForRequest, storeOutageField } from './list-snapshot.ts';
+import type { ApiContext } from '../http/context.ts';
 
 type RenderFor = (snapshot: ClusterSnapshot, exchange: HttpExchange) => object;
 type Handler = (exchange: HttpExchange) => Promise<void>;
 
-interface Context {
-  readonly units: UnitRegistry;
-  readonly clock: Clock;
-}
+type Context = Pick<ApiContext, 'units' | 'clock'>;
 
 /** Creates a handler that renders a snapshot, and adds `silentSince` during an outage of etcd. */
 export function snapshotHandler(context: Context, render: RenderFor): Handler {

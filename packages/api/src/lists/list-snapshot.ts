@@ -1,14 +1,15 @@
 import { linkSignals } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
+import type { Clock, ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
 import { viewCatchUpMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
+import type { ApiContext } from '../http/context.ts';
 
 /** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */
 export async function snapshotForRequest(
   { query, signal }: HttpExchange,
-  { units, clock }: { readonly units: UnitRegistry; readonly clock: Clock },
+  { units, clock }: Pick<ApiContext, 'units' | 'clock'>,
 ): Promise<ClusterSnapshot> {
   const revision = readRevisionQuery(query, 'afterRevision');
   const known = readRevisionQuery(query, 'newerThan');
@@ -19,12 +20,10 @@ export async function snapshotForRequest(
 }
 
 /** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
-export async function storeOutageField({
-  units,
-}: {
-  readonly units: UnitRegistry;
-}): Promise<{ readonly silentSince?: number }> {
-  const silentSince = (await units.cluster()).silentSince();
+export async function storeOutageField(
+  context: Pick<ApiContext, 'units'>,
+): Promise<{ readonly silentSince?: number }> {
+  const silentSince = (await context.units.cluster()).silentSince();
   return silentSince === null ? {} : { silentSince };
 }
 

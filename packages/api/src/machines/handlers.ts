@@ -25,8 +25,7 @@ import { renderHomes } from './homes.ts';
 import { renderMachineNames } from './machine-names.ts';
 import { moveUnit } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
-import { writeCordon } from './write-cordon.ts';
-import { drainRefusal, writeDrain } from './write-drain.ts';
+import { drainRefusal, writeCordon, writeDrain } from './write-maintenance.ts';
 import { acceptMachineLosses, forgetMachine } from './write-losses.ts';
 import { writeMetadata } from './write-metadata.ts';
 
@@ -68,12 +67,9 @@ export function machineHandlers(
     '/v1/machines/{id}/drain': {
       GET: snapshotHandler(context, (s, exchange) => {
         const machine = machineIdInPath(exchange);
-        const asked = {
-          machine,
-          isForced: checkQuery(drainQuery, exchange.query).force === 'true',
-        };
+        const isForced = checkQuery(drainQuery, exchange.query).force === 'true';
         const obstacle = drainRefusal(s, machine)?.message ?? machineDrainBlocker(s, machine);
-        return { ...renderDrain(s, context.explainer, asked), obstacle };
+        return { ...renderDrain(s, context.explainer, { machine, isForced }), obstacle };
       }),
       PUT: async (exchange) => {
         const machine = machineIdInPath(exchange);

@@ -36,19 +36,12 @@ export function renderMachineNames(
   }
   for (const [id, hostname] of snapshot.hostnames ?? []) add(id, hostname);
   const machines = [...names].map(([id, known]) => {
-    const state = !isMachineAbsent(snapshot, id)
-      ? 'present'
-      : members.has(id)
-        ? 'absent'
-        : 'former';
+    const stateIfAbsent = members.has(id) ? 'absent' : 'former';
+    const state = isMachineAbsent(snapshot, id) ? stateIfAbsent : 'present';
     const hostname =
       (state === 'present' ? undefined : snapshot.hostnames?.get(id)) ?? hostnames.get(id);
-    return {
-      id,
-      state,
-      ...(hostname === undefined ? {} : { hostname }),
-      names: [...known],
-    } as const;
+    const named = hostname === undefined ? {} : { hostname };
+    return { id, state, ...named, names: [...known] } as const;
   });
   return { revision: snapshot.revision, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };
 }

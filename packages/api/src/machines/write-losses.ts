@@ -129,9 +129,6 @@ function presentError(machine: string, { machines }: ClusterSnapshot): HttpError
   const why = isAway
     ? 'its musterd was stopped, and its units may run on until the machine counts as absent'
     : 'it is present';
-  return new HttpError(
-    409,
-    'machine-present',
-    `machine ${machine} cannot be forgotten: ${why}; only a machine that is absent can`,
-  );
+  const message = `machine ${machine} cannot be forgotten: ${why}; only a machine that is absent can`;
+  return new HttpError(409, 'machine-present', message);
 }

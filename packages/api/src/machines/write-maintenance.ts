@@ -1,6 +1,11 @@
-import type { ClusterSnapshot, Maintenance } from '@muster/core';
+import type { ClusterSnapshot, DrainTask, Maintenance } from '@muster/core';
+import { isHolder, rebootMachineInfo } from '@muster/core';
+import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
+import { assertFeatureSupported, olderVersionProblem } from '../http/assert-supported.ts';
+import { unitsRolledBackByMove } from '../changes/failed-file.ts';
+import { HttpError } from '../http/http-error.ts';
 
 type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
 
@@ -27,4 +32,93 @@ export async function writeMaintenance(
 /** Returns the count of futile reboots, which must survive cordons, drains and reboots. */
 export function rebootHistory(stored: Maintenance | undefined): Pick<Content, 'futileReboots'> {
   return stored?.futileReboots === undefined ? {} : { futileReboots: stored.futileReboots };
+}
+
+/**
+ * Cordons or uncordons a machine. A second cordon replaces the first one.
+ * @param request - null uncordons the machine, and ends its drain
+ * @throws {HttpError} 409 when a musterd would ignore the cordon, or when other clients keep
+ *   changing it; nothing was written then
+ */
+export async function writeCordon(
+  writer: WriteContext,
+  machine: string,
+  request: CordonRequest | null,
+): Promise<CordonBody> {
+  const cordon = request === null ? null : { origin: writer.origin, ...request };
+  let ended: Pick<CordonBody, 'isDrainEnded' | 'isRebootEnded'> = {};
+  const { snapshot } = await writeMaintenance(writer, machine, (stored, now) => {
+    if (cordon !== null) assertFeatureSupported(now);
+    const task = stored?.task;
+    const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
+    ended = cordon === null && task !== undefined ? { [mark]: true } : {};
+    if (cordon !== null) return { ...stored, cordon };
+    const accepted = acceptedNeed(now, machine) ?? stored?.accepted;
+    // Uncordoning acknowledges a reboot loop, so the count of futile reboots is reset.
+    const isLooping = task?.type === 'reboot' && task.isLooping === true;
+    const kept = { ...(accepted && { accepted }), ...(isLooping ? {} : rebootHistory(stored)) };
+    return Object.keys(kept).length === 0 ? null : kept;
+  });
+  const isPresent = snapshot.machines.has(machine);
+  return { machine, isPresent, cordon, ...ended };
+}
+
+/** Records that the operator accepts a rebooted machine although it still asks for a reboot. */
+function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accepted'] {
+  const machine = snapshot.machines.get(id);
+  const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';
+  if (!isChecked || machine?.system?.rebootNeed !== 'yes') return undefined;
+  const { bootId, nextVersion } = rebootMachineInfo(snapshot, machine);
+  return nextVersion === undefined ? { bootId } : { bootId, nextVersion };
+}
+
+/**
+ * Asks the leader to drain a machine. If a drain exists, its remaining units are retried.
+ * @throws {HttpError} 409 from `writeMaintenance` or `drainRefusal`
+ */
+export async function writeDrain(
+  writer: WriteContext,
+  machine: string,
+  { force = false }: DrainRequest,
+): Promise<DrainBegunBody> {
+  let hasJoined = false;
+  const { snapshot, revision } = await writeMaintenance(writer, machine, (stored, now) => {
+    const refusal = drainRefusal(now, machine);
+    if (refusal !== null) throw refusal;
+    const before = stored?.task;
+    hasJoined = before !== undefined;
+    const task: DrainTask = {
+      type: 'drain',
+      origin: before?.origin ?? writer.origin,
+      ...(force || before?.isForced === true ? { isForced: true } : {}),
+      state: 'draining',
+      since: before?.state === 'draining' ? before.since : writer.clock.now(),
+      units: before?.units ?? unitsOn(now, machine).length,
+    };
+    return {
+      ...(stored?.cordon === undefined ? {} : { cordon: stored.cordon }),
+      ...rebootHistory(stored),
+      task,
+    };
+  });
+  const isPresent = snapshot.machines.has(machine);
+  const result = hasJoined ? 'joined' : 'begun';
+  const rolledBack = unitsRolledBackByMove(snapshot, unitsOn(snapshot, machine));
+  return { revision, machine, isPresent, result, ...rolledBack };
+}
+
+/** Returns the error that refuses a drain of the machine, or null if it may be drained. */
+export function drainRefusal(snapshot: ClusterSnapshot, machine: string): HttpError | null {
+  const older = olderVersionProblem(snapshot, 'moves');
+  if (older !== null) return new HttpError(409, 'older-version', older);
+  if (snapshot.maintenance.get(machine)?.task?.type !== 'reboot') return null;
+  const message = `machine ${machine} is being rebooted: cordon it to keep it empty afterwards, or uncordon it to end that`;
+  return new HttpError(409, 'not-now', message);
+}
+
+function unitsOn({ assignments }: ClusterSnapshot, machine: string): string[] {
+  return [...assignments.values()].flatMap((byMachine) => {
+    const stored = byMachine.get(machine);
+    return stored !== undefined && isHolder(stored) ? stored.unit : [];
+  });
 }

@@ -38,10 +38,8 @@ export function notifyHandlers(
         const stored = await units.notify.read();
         const snapshot = (await units.cluster()).snapshot();
         assertFeatureSupported(snapshot, request.format === 'chat' ? 'chat' : 'notify');
-        const { settings, urls } = decideNotifySettings(request, stored, {
-          units: snapshot.units,
-          origin,
-        });
+        const known = { units: snapshot.units, origin };
+        const { settings, urls } = decideNotifySettings(request, stored, known);
         await answerWrite(exchange, await units.notify.write(settings, urls));
       },
       DELETE: async (exchange) => answerWrite(exchange, await units.notify.remove()),

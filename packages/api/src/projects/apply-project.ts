@@ -2,12 +2,17 @@ import type {
   ClusterSnapshot,
   Explainer,
   Origin,
-  Revision,
   ProjectRevisionSwitch,
+  Revision,
   UnitRegistry,
 } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
-import { isRestorePending } from '@muster/core/recovery';
+import {
+  isRestorePending,
+  previewRestoreAcceptance,
+  RestoreHeldError,
+  startsAfterAcceptance,
+} from '@muster/core/recovery';
 import type { ProjectAppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
 import { noLimitsError } from '../access/deployer-rights.ts';
 import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
@@ -21,7 +26,6 @@ import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import { UnitFileReader } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
-import { destroyDuringHold, isAllowedDuringHold } from './held-revisions.ts';
 import { wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachines, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -29,6 +33,7 @@ import { planWarnings } from './plan-warnings.ts';
 import { reasonsToRefuseApply } from './refusals.ts';
 import { planId, unitChanges } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
+import { destroyUnits } from '../units/destroy-units.ts';
 
 export interface ProjectWriter {
   readonly units: UnitRegistry;
@@ -134,10 +139,8 @@ export async function applyProject(
     assertAllowed(draft, forecast);
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
-    budget?.spend(
-      'etcd',
-      bytesChargedForUnits(next.isNeeded ? next.units.size : 0, files.values()),
-    );
+    const unitCount = next.isNeeded ? next.units.size : 0;
+    budget?.spend('etcd', bytesChargedForUnits(unitCount, files.values()));
     await pinTrees(units, unitFilesOfRevision(draft.wanted.units, files));
     // Skip files with trees, which `pinTrees` has stored. Written late, they could name lost trees.
     await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
@@ -179,11 +182,8 @@ function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
   if (draft.next.isNeeded) assertFeatureSupported(draft.snapshot, 'projects');
   const [first, ...more] = reasonsToRefuseApply(draft, forecast);
   if (first !== undefined) {
-    throw new HttpError(
-      409,
-      'refused',
-      more.length === 0 ? first : `${first} (the plan has more reasons)`,
-    );
+    const message = more.length === 0 ? first : `${first} (the plan has more reasons)`;
+    throw new HttpError(409, 'refused', message);
   }
   const { plan } = draft.request;
   if (plan === undefined) return;
@@ -252,4 +252,35 @@ function withSynced(
 
 function withCommit(origin: Origin, { wanted: { commit } }: RevisionDraft): Origin {
   return commit === undefined ? origin : { ...origin, commit };
+}
+
+/** Whether a request is allowed during the hold after a restore: only a manual undo or destroy. */
+export function isAllowedDuringHold({ undo, destroy, sync }: ProjectRequest): boolean {
+  return sync === undefined && (undo !== undefined || destroy === true);
+}
+
+/**
+ * Destroys a revision's dropped units directly, because a rollout destroys last, and the end of the
+ * hold would start them first. If this is interrupted, the preview shows that they start.
+ */
+async function destroyDuringHold(
+  { units, origin }: { readonly units: UnitRegistry; readonly origin: Origin },
+  { snapshot, request, destroyed, predecessors }: RevisionDraft,
+): Promise<void> {
+  if (!isRestorePending(snapshot.restore) || destroyed.length === 0) return;
+  const { copies } = previewRestoreAcceptance(snapshot);
+  // Leave running units to the rollout, and those whose record a renamed unit still needs.
+  const waiting = new Set(
+    copies.filter((copy) => !startsAfterAcceptance(copy)).map(({ unit }) => unit),
+  );
+  const starting = new Set(copies.filter(startsAfterAcceptance).map(({ unit }) => unit));
+  const names = destroyed.filter(
+    (name) =>
+      request.destroy === true ||
+      (starting.has(name) && !waiting.has(name) && !predecessors.has(name)),
+  );
+  await destroyUnits(units, names, origin).catch((error: unknown) => {
+    // The restore was accepted meanwhile. The revision is stored, so the leader destroys the units.
+    if (!(error instanceof RestoreHeldError)) throw error;
+  });
 }

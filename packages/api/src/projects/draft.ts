@@ -70,12 +70,8 @@ export function draftRevision(
     return removals?.get(unit) !== 'never' && snapshot.units.has(unit);
   });
   const dropped = [...next.dropped.keys()].flatMap((unit) => snapshot.units.get(unit) ?? []);
-  const homes = homesOfRenamedUnits(snapshot, {
-    ...wanted,
-    units: next.units,
-    due: due.due,
-    dropped,
-  });
+  const content = { ...wanted, units: next.units, due: due.due, dropped };
+  const homes = homesOfRenamedUnits(snapshot, content);
   const predecessors = new Set([...homes.values()].flatMap((home) => home?.inheritedFrom ?? []));
   const effects = { ...due, destroyed, homes, predecessors };
   return { snapshot, request, reader, project, last, limits, wanted, next, ...effects };
@@ -98,9 +94,6 @@ function overtaken(name: string, last: ProjectRevision | null): HttpError {
     last === null
       ? 'it was destroyed'
       : `${last.origin.by} has applied revision ${last.number}${from}`;
-  return new HttpError(
-    409,
-    'stale-plan',
-    `project ${name} has changed since the plan: ${what}. Plan again`,
-  );
+  const message = `project ${name} has changed since the plan: ${what}. Plan again`;
+  return new HttpError(409, 'stale-plan', message);
 }

@@ -8,8 +8,7 @@ import { snapshotHandler } from '../lists/list-handlers.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { projectInPath } from '../v1/read-request.ts';
-import { applyProject, planProject } from './apply-project.ts';
-import { isAllowedDuringHold } from './held-revisions.ts';
+import { applyProject, isAllowedDuringHold, planProject } from './apply-project.ts';
 import type { projectOperations } from './operations.ts';
 import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';
 
@@ -17,11 +16,8 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
   const { explainer } = context;
   const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
     const request = await readValidJson(exchange, projectRequest);
-    return [
-      { ...writeContextOf(exchange, context), budget: exchange.budget },
-      projectInPath(exchange),
-      request,
-    ];
+    const writer = { ...writeContextOf(exchange, context), budget: exchange.budget };
+    return [writer, projectInPath(exchange), request];
   };
   return {
     '/v1/projects': {

@@ -150,11 +150,8 @@ function placesOf({ unit, machines }: Explanation): PlannedCopy[] {
     .map(({ machine }) => ({ unit, machine }));
 }
 
-export function plannedPlacementOf({
-  status,
-  reason,
-  machines,
-}: Explanation): UnitChangeBody['placement'] {
+export function plannedPlacementOf(explanation: Explanation): UnitChangeBody['placement'] {
+  const { status, reason, machines } = explanation;
   if (status === 'pending') {
     const reasons = shownRefusals(machines).map(summarizeRefusals);
     return { machines: [], reason: reasons.length === 0 ? reason : reasons.join('; ') };

@@ -24,11 +24,7 @@ export function planHandovers(
   const all = placesWithout(first);
   const before = placesWithout([]);
   const gained = placesBeyond(all, before, ({ unit }) => templateOrName(unit));
-  const local = placesBeyond(
-    all,
-    before,
-    ({ unit, machine }) => `${templateOrName(unit)} ${machine}`,
-  );
+  const local = placesBeyond(all, before, (copy) => `${templateOrName(copy.unit)} ${copy.machine}`);
   const old = [...groupBy(first, templateOrName).keys()];
   const newcomers = [...new Set(gained.map(({ unit }) => templateOrName(unit)))];
   const countIn = (places: readonly PlannedCopy[], group: string): number =>

@@ -2,8 +2,7 @@ import { isHolder, unitFactsIn } from '@muster/core';
 import { treeDigestsBySource } from '@muster/core/files';
 import type { UnitChangeBody } from '@muster/protocol';
 import { machinesWithTree } from '../files/holders.ts';
-import { lostRouteWarnings } from '../routes/lost-routes.ts';
-import { routeWarnings } from '../routes/route-warnings.ts';
+import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
 import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
@@ -14,11 +13,8 @@ import { sharedDataWarnings } from './shared-data.ts';
 export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => string[] {
   const { snapshot, wanted, due, destroyed, predecessors } = draft;
   const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
-  const peers = unmatchedMachineOfWarnings(snapshot, {
-    units: due,
-    files: wanted.files,
-    destroyed,
-  });
+  const planned = { units: due, files: wanted.files, destroyed };
+  const peers = unmatchedMachineOfWarnings(snapshot, planned);
   const routing = routingChangeOfRevision(draft);
   const ofRoutes = routeWarnings(snapshot, routing);
   const ofLostRoutes = lostRouteWarnings(snapshot, routing);

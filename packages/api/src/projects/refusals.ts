@@ -1,25 +1,30 @@
 import {
   describeBudgetExcess,
-  firstFewSentences,
-  instanceCounter,
-  misspeltOptions,
-  machinesTooOldFor,
   describeUnitOwner,
-  tryParseUnitFile,
-  parseUnitName,
+  dueUnitWrites,
+  firstFewSentences,
   handoverStepBudget,
+  instanceCounter,
+  machinesTooOldFor,
+  misspeltOptions,
+  parseUnitName,
   templateOf,
+  tryParseUnitFile,
 } from '@muster/core';
 import type { PlacementPreview } from '@muster/core';
+import { confineUnit, projectLimitsIn } from '@muster/core/confinement';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routingChangeOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
-import { limitRefusals } from './limit-refusals.ts';
 import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
 import { onceProblem } from '../units/once-files.ts';
 import { homeMachineName } from '../units/sticky-files.ts';
+import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
+import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
+import { unconfinedUnitProblem } from '../limits/violations.ts';
+import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
@@ -48,10 +53,8 @@ export function reasonsToRefuseApply(
 
 function ignoredFile({ snapshot, due, wanted }: RevisionDraft): string | null {
   const fresh = due.filter(({ current, hash }) => current?.hash !== hash);
-  return unsupportedOptionProblem(
-    snapshot,
-    fresh.map(({ name, hash }) => [name, wanted.files.get(hash)]),
-  );
+  const files = fresh.map(({ name, hash }) => [name, wanted.files.get(hash)] as const);
+  return unsupportedOptionProblem(snapshot, files);
 }
 
 /** Refuses misspelt options. One that the stored file already has must not block later deploys. */
@@ -109,15 +112,8 @@ function brokenOnce({ snapshot, due, wanted, destroyed }: RevisionDraft): string
   return onceProblem(snapshot, files);
 }
 
-function foreignUnits({
-  snapshot,
-  project,
-  last,
-  next,
-  request,
-  due,
-  blocked,
-}: RevisionDraft): string[] {
+function foreignUnits(draft: RevisionDraft): string[] {
+  const { snapshot, project, last, next, request, due, blocked } = draft;
   const sentences = [...blocked].map(([name, why]) => {
     return `${name} ${why}: ${snapshot.units.has(name) ? '--adopt takes it over' : 'remove that with etcdctl'}`;
   });
@@ -180,14 +176,8 @@ function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | nul
  * one with the same instance name, and any other unit one with the same file. Instances count only
  * if their template goes too, and sticky units only if their data is taken over.
  */
-function renamedCount({
-  snapshot,
-  project,
-  last,
-  next,
-  destroyed,
-  predecessors,
-}: RevisionDraft): number {
+function renamedCount(draft: RevisionDraft): number {
+  const { snapshot, project, last, next, destroyed, predecessors } = draft;
   const keyOf = (name: string, hash: string | undefined): string => {
     const { instance, type } = parseUnitName(name);
     return `${instance === null ? hash : `@${instance}`}.${type}`;
@@ -213,4 +203,49 @@ function renamedCount({
     count += 1;
   }
   return count;
+}
+
+/** Returns why a draft exceeds its project's limits, or uses a confined project's resources. */
+function limitRefusals(draft: RevisionDraft): string[] {
+  const { snapshot, limits, wanted, next, due } = draft;
+  if (!next.isNeeded) return [];
+  const units = limits === null ? due : [...due, ...lateInstances(draft)];
+  const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
+  if (limits === null) {
+    const owners = projectLimitsIn(snapshot);
+    const problems = written.flatMap((unit) => unconfinedUnitProblem(owners, unit) ?? []);
+    return firstFewSentences(problems, String);
+  }
+  // An instance that has left the directory, but is not pruned, gets the file of its template too.
+  const ofUnlisted = written
+    .filter(({ name }) => !wanted.units.has(name))
+    .flatMap(({ name, text }) => confineUnit(name, text, limits, null).refusals)
+    .map(({ unit, message }) => `${unit} stays without --prune, and ${message}`);
+  const live = unitFilesInUse(snapshot, limits.project);
+  const listed = unitFilesOfRevision(wanted.units, wanted.files).map(({ name, file }) => ({
+    name,
+    text: file,
+  }));
+  return [
+    ...firstFewSentences(ofUnlisted, String),
+    ...quotaRefusals(limits, {
+      before: quotaUsageOfFiles(live),
+      during: quotaUsageOfFiles([...live, ...withLastGoodFiles(snapshot, written)]),
+      after: quotaUsageOfFiles(listed),
+    }),
+  ];
+}
+
+/**
+ * Until the switch, the leader can still create instances of the last revision. Those that the new
+ * one neither lists nor prunes then get the new file of their template.
+ */
+function lateInstances(draft: RevisionDraft): { name: string; hash: string }[] {
+  const { snapshot, project, last, next } = draft;
+  if (last === null) return [];
+  return dueUnitWrites(snapshot, project, last).due.flatMap(({ name, current }) => {
+    const template = next.units.get(templateOf(name) ?? '');
+    const stays = !next.units.has(name) && (next.dropped.get(name) ?? 'never') === 'never';
+    return current === null && stays && template !== undefined ? { name, hash: template.hash } : [];
+  });
 }

@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto';
 import {
   changedOptions,
+  describeUnitOwner,
+  factsOf,
   isActive,
+  isJobDone,
+  jobRunContentHash,
   lacksHealthCheck,
   needsRestart,
-  describeUnitOwner,
   parseRequirements,
   templateOf,
   UnitFileSyntaxError,
@@ -14,7 +17,6 @@ import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { UnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
-import { withOnceNotes } from './once-changes.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
@@ -113,12 +115,8 @@ function written(
   const options = changedOptions(restarting ?? older[0] ?? after, after);
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
   const runs = [...(snapshot.states.get(name)?.values() ?? [])].some(isActive);
-  if (
-    restarting !== undefined &&
-    runs &&
-    current.desiredState === 'loaded' &&
-    desiredState === 'loaded'
-  ) {
+  const staysLoaded = current.desiredState === 'loaded' && desiredState === 'loaded';
+  if (restarting !== undefined && runs && staysLoaded) {
     const warning =
       'it is only loaded, and runs on with its old file until its next start: `musterctl stop` ends it, so that its socket or timer starts it anew';
     return { ...common, action: 'update', options, warnings: [...common.warnings, warning] };
@@ -127,14 +125,8 @@ function written(
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
   const atOnce = unitsThatMayBeDown(maxUnavailable, size ?? 1);
-  return {
-    ...common,
-    action: 'update',
-    options,
-    isRestarted: true,
-    ...(lacksHealthCheck(after, name) ? { lacksCheck: true } : {}),
-    atOnce,
-  };
+  const check = lacksHealthCheck(after, name) ? { lacksCheck: true as const } : {};
+  return { ...common, action: 'update', options, isRestarted: true, ...check, atOnce };
 }
 
 /** Returns the files that the copies run, which may be old after a restore or failed rollout. */
@@ -192,4 +184,62 @@ function changeByHand(
     ...(unit.desiredState === listed.desiredState ? [] : [verb]),
   ];
   return verbs.length === 0 ? null : `${verbs.join(' and ')} by ${unit.origin.by}`;
+}
+
+/** Adds to a plan's changes the warnings about jobs that will not run, or will run again. */
+function withOnceNotes(draft: RevisionDraft, changes: readonly UnitChangeBody[]): UnitChangeBody[] {
+  const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
+  let followers: ReadonlyMap<string, string> | undefined;
+  return changes.map((change) => {
+    const { unit, to, warnings } = change;
+    const text = draft.wanted.files.get(hashes.get(unit) ?? '');
+    if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
+    const facts = factsOf(unit, text);
+    const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
+    const content = jobRunContentHash(draft.snapshot, unit, facts);
+    const run = runs?.findLast((each) => each.content === content);
+    if (run !== undefined && run.outcome !== 'open') {
+      const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';
+      const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
+      return { ...change, isRestarted: false, atOnce: null, warnings: [...warnings, warning] };
+    }
+    const former =
+      facts.isOnce && run === undefined ? formerName(draft, unit, facts.jobContent) : null;
+    if (former !== null) {
+      const warning = `this content has run as ${former}, and runs again under the new name: Once=yes remembers runs by name`;
+      return { ...change, warnings: [...warnings, warning] };
+    }
+    if (!facts.mayRunAgainUnasked) return change;
+    followers ??= followersOf(draft);
+    const follower = followers.get(unit) ?? facts.order.before.find((u) => draft.next.units.has(u));
+    if (follower === undefined) return change;
+    const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
+    return { ...change, warnings: [...warnings, warning] };
+  });
+}
+
+/** Finds a dropped job that ran the same content and is no instance of the same template. */
+function formerName(
+  { snapshot, next }: RevisionDraft,
+  unit: string,
+  content: string | null,
+): string | null {
+  const template = templateOf(unit);
+  for (const name of next.dropped.keys()) {
+    if (template !== null && templateOf(name) === template) continue;
+    if (snapshot.runs.get(name)?.runs.some((run) => run.content === content) === true) return name;
+  }
+  return null;
+}
+
+/** Maps each unit to a unit of the project that names it in `After=`. */
+function followersOf({ wanted }: RevisionDraft): ReadonlyMap<string, string> {
+  const followers = new Map<string, string>();
+  for (const [name, { hash }] of wanted.units) {
+    const text = wanted.files.get(hash);
+    if (text?.includes('After=') !== true) continue;
+    for (const earlier of factsOf(name, text).order.after)
+      if (!followers.has(earlier)) followers.set(earlier, name);
+  }
+  return followers;
 }

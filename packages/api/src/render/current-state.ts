@@ -59,15 +59,9 @@ export function recordsOfDetail({ unit, assignments, states }: UnitDetail): Unit
   };
 }
 
-export function recordsInSnapshot(
-  { assignments, states }: ClusterSnapshot,
-  unit: Unit,
-): UnitRecords {
-  return {
-    unit,
-    assignments: assignments.get(unit.name) ?? none,
-    states: states.get(unit.name) ?? none,
-  };
+export function recordsInSnapshot(snapshot: ClusterSnapshot, unit: Unit): UnitRecords {
+  const assignments = snapshot.assignments.get(unit.name) ?? none;
+  return { unit, assignments, states: snapshot.states.get(unit.name) ?? none };
 }
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();

@@ -24,11 +24,8 @@ export function* matchingMachines(
     const { machineId, files } = constraints;
     const { architecture } = machine;
     const support = { knowsFiles: knowsFeature(machine, 'files'), architecture };
-    if (
-      (architectureMismatch(files, architecture) ?? whyFilesMayBeUnsupported(files, support)) !==
-      null
-    )
-      continue;
+    if (architectureMismatch(files, architecture) !== null) continue;
+    if (whyFilesMayBeUnsupported(files, support) !== null) continue;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;
     }

@@ -18,8 +18,6 @@ import type {
   DesiredState,
   Feature,
   Leader,
-  Machine,
-  ResourceNeed,
   Unit,
   UnitDetail,
   UnitFacts,
@@ -27,8 +25,10 @@ import type {
 } from '@muster/core';
 import type {
   ClusterBody,
-  RescheduleFailuresBody,
   MachineBody,
+  PolicyBody,
+  RebalanceBody,
+  RescheduleFailuresBody,
   UnitBody,
   UnitDetailBody,
   UnitStateBody,
@@ -43,7 +43,6 @@ import {
 } from './current-state.ts';
 import type { UnitRecords } from './current-state.ts';
 import { renderMaintenanceTask } from './drain.ts';
-import { renderPolicy, renderRebalance } from './policy.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';
 
 export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
@@ -69,12 +68,9 @@ function failuresIn(
 
 function renderUnit(
   records: UnitRecords,
-  {
-    isGlobal,
-    text,
-    failures,
-  }: Pick<UnitBody, 'isGlobal' | 'failures'> & { readonly text: string | null },
+  details: Pick<UnitBody, 'isGlobal' | 'failures'> & { readonly text: string | null },
 ): UnitBody {
+  const { isGlobal, text, failures } = details;
   const { name, hash, desiredState, restarts, perMachine, origin, modRevision } = records.unit;
   return {
     name,
@@ -194,14 +190,11 @@ function renderState(
     assignment !== undefined &&
     assignment.incarnation === unit.createRevision &&
     isStateForAssignment(state, assignment);
+  const desiredState = kept?.desiredState ?? (isCurrent ? assignment.desiredState : null);
   return {
     unit: state.unit,
     machine,
-    condition: conditionOf(
-      state,
-      kept?.desiredState ?? (isCurrent ? assignment.desiredState : null),
-      facts,
-    ),
+    condition: conditionOf(state, desiredState, facts),
     loadState,
     activeState,
     subState,
@@ -328,10 +321,8 @@ function renderOlder(
   if (older.length === 0) return {};
   if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
-  return {
-    olderMachines: older,
-    ...(feature === 'sticky' ? { ignoredByOlder: 'credentials and Sticky=' } : {}),
-  };
+  if (feature !== 'sticky') return { olderMachines: older };
+  return { olderMachines: older, ignoredByOlder: 'credentials and Sticky=' };
 }
 
 /** Returns the newest of the features that the cluster uses. */
@@ -356,38 +347,46 @@ function compare(a: string, b: string): number {
 }
 
 /** Returns for each present machine the sum of what the units assigned to it reserve. */
-function allocatedByMachine({
-  machines,
-  assignments,
-  files,
-}: ClusterSnapshot): ReadonlyMap<string, MachineBody['promised']> {
-  const sums = new Map(
-    [...machines.values()].map((machine) => [machine.id, new AllocatedSum(machine)] as const),
+function allocatedByMachine(
+  snapshot: ClusterSnapshot,
+): ReadonlyMap<string, MachineBody['promised']> {
+  const { machines, assignments, files } = snapshot;
+  const allocated = new Map(
+    [...machines.values()].map(({ id, capacity }) => [
+      id,
+      { total: capacityOf(capacity), sum: { memory: 0, cpu: 0, disk: 0, tasks: 0 } },
+    ]),
   );
   for (const [name, byMachine] of assignments) {
     for (const { machine, hash } of byMachine.values()) {
-      const sum = sums.get(machine);
-      if (sum === undefined) continue;
-      for (const need of unitFactsIn({ files }, name, hash).needs) sum.add(need);
+      const entry = allocated.get(machine);
+      if (entry === undefined) continue;
+      for (const need of unitFactsIn({ files }, name, hash).needs)
+        entry.sum[need.kind] += amountOnMachine(entry.total, need);
     }
   }
-  return new Map([...sums].map(([id, sum]) => [id, sum.body()]));
+  return new Map(
+    [...allocated].map(([id, { sum }]) => [
+      id,
+      { cpus: sum.cpu / 1000, memoryBytes: sum.memory, diskBytes: sum.disk, tasks: sum.tasks },
+    ]),
+  );
 }
 
-class AllocatedSum {
-  readonly #total: ReturnType<typeof capacityOf>;
-  readonly #sum = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
+/** The policy of the cluster, with defaults for what no operator has set. */
+export function renderPolicy({ policy }: ClusterSnapshot): PolicyBody {
+  return {
+    placement: policy?.placement ?? 'spread',
+    rebalance: policy?.rebalance ?? 'manual',
+    origin: policy?.origin ?? null,
+  };
+}
 
-  constructor({ capacity }: Machine) {
-    this.#total = capacityOf(capacity);
-  }
-
-  add(need: ResourceNeed): void {
-    this.#sum[need.kind] += amountOnMachine(this.#total, need);
-  }
-
-  body(): MachineBody['promised'] {
-    const { memory, cpu, disk, tasks } = this.#sum;
-    return { cpus: cpu / 1000, memoryBytes: memory, diskBytes: disk, tasks };
-  }
+export function renderRebalance({ rebalance }: ClusterSnapshot): RebalanceBody | null {
+  if (rebalance === null) return null;
+  const { origin, limit, atOnce, moved, moves, end = null } = rebalance;
+  const shown = moves.map(({ units, from, to, order, reason }) => {
+    return { units, from, to, order, reason };
+  });
+  return { origin, limit, atOnce, moved, moves: shown, end };
 }

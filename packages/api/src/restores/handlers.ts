@@ -1,12 +1,19 @@
-import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/recovery';
-import type { KeptCopiesReleasedBody, KeptFilesBody } from '@muster/protocol';
+import { shortList } from '@muster/core';
+import { isKeptCopyReleased, keptCopiesOf, startsAfterAcceptance } from '@muster/core/recovery';
+import type {
+  AcceptRestoreRequest,
+  KeptCopiesReleasedBody,
+  KeptFilesBody,
+  RestoreAcceptedBody,
+  RestoreBody,
+} from '@muster/protocol';
 import {
   acceptRestoreRequest,
   releaseKeptCopiesRequest,
 } from '@muster/protocol/schemas/restore-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
+import type { ApiContext, WriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
@@ -14,9 +21,10 @@ import type { HandlersOf } from '../http/router.ts';
 import { snapshotHandler } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
-import { acceptRestore } from './accept-restore.ts';
 import type { restoreOperations } from './operations.ts';
 import { renderRestore, restoreAcceptanceBlocker } from './render-restore.ts';
+import { HttpError } from '../http/http-error.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
 
 export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreOperations> {
   return {
@@ -70,4 +78,43 @@ async function getOwnKeptFiles({ res }: HttpExchange, { keptFiles }: ApiContext)
     files: files.map(([unit, { hash, text }]) => ({ unit, hash, text })),
   };
   sendJson(res, 200, body);
+}
+
+/**
+ * Records that the operator accepts the restore, so that the leader ends the hold. Idempotent.
+ * @throws {HttpError} 409 when it is refused, or when more would happen than the operator has seen
+ */
+async function acceptRestore(
+  writer: WriteContext,
+  seen: AcceptRestoreRequest,
+  refusal: string | null,
+): Promise<RestoreAcceptedBody> {
+  const { units, origin } = writer;
+  const message = 'the restore is being changed by others, try again';
+  return retryWithSnapshot(writer, message, async (snapshot) => {
+    const { restore, revision } = snapshot;
+    if (restore?.id !== seen.restore) throw stale('the cluster has another restore, or none');
+    if (restore.hold !== 'held') return { revision };
+    if (refusal !== null) throw new HttpError(409, 'not-now', refusal);
+    assertNoWorse(renderRestore(snapshot, null), seen);
+    const written = await units.writeRestore({ ...restore, hold: 'accepted', acceptedBy: origin });
+    return written.type === 'written' ? { revision: written.revision } : null;
+  });
+}
+
+/** Refuses if more machines are missing, or more units would start, than the operator has seen. */
+function assertNoWorse(
+  { missing, copies, hostnames }: RestoreBody,
+  seen: AcceptRestoreRequest,
+): void {
+  const [lost, starting] = [new Set(seen.missing), new Set(seen.starting)];
+  const gone = missing.filter((id) => !lost.has(id)).map((id) => hostnames[id] ?? id);
+  if (gone.length > 0) throw stale(`more machines are missing by now: ${shortList(gone)}`);
+  const more = copies.filter((copy) => startsAfterAcceptance(copy) && !starting.has(copy.unit));
+  if (more.length > 0)
+    throw stale(`more units would start by now: ${shortList(more.map(({ unit }) => unit))}`);
+}
+
+function stale(why: string): HttpError {
+  return new HttpError(409, 'stale-plan', `the restore is not accepted, because ${why}`);
 }

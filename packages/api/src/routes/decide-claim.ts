@@ -33,11 +33,8 @@ export function decideRouteHostClaim(
   if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
   const coming = unitsOfRollouts(snapshot, change.project);
   const uses = [...[...routeHostRefs(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
-  const { owners, refusals } = decideHosts(
-    snapshot,
-    change,
-    ownedUses(snapshot, uses, coming, change),
-  );
+  const owned = ownedUses(snapshot, uses, coming, change);
+  const { owners, refusals } = decideHosts(snapshot, change, owned);
   const reasons = [
     ...refusals,
     secondProxy(snapshot, change, coming),

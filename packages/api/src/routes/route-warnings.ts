@@ -1,8 +1,14 @@
-import { shortList } from '@muster/core';
+import { shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { certificateFinder, findProxy } from '@muster/core/routes';
+import {
+  certificateFinder,
+  findProxy,
+  proxyCredentialPrefixes,
+  routeKey,
+} from '@muster/core/routes';
+import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
-import type { RoutingChange } from './routing-change.ts';
+import type { RoutingChange, UnitToStore } from './routing-change.ts';
 
 /** Maps each unit to the reason why its routes will not work as soon as it is up. */
 export function routeWarnings(
@@ -35,10 +41,8 @@ export function routeWarnings(
 
 function missingProxy(snapshot: ClusterSnapshot, change: RoutingChange): string | null {
   const replaced = replacedUnitNames(change);
-  const staying = findProxy(
-    snapshot,
-    [...snapshot.units.keys()].filter((name) => !replaced.has(name)),
-  );
+  const names = [...snapshot.units.keys()].filter((name) => !replaced.has(name));
+  const staying = findProxy(snapshot, names);
   const proxies = [...change.units.filter(({ facts }) => facts.routing.proxy), staying?.unit];
   if (proxies.some((proxy) => proxy?.desiredState === 'launched')) return null;
   const remedy =
@@ -46,4 +50,72 @@ function missingProxy(snapshot: ClusterSnapshot, change: RoutingChange): string 
       ? 'install haproxy on the entry machines, and start the proxy.service that comes with muster (in /usr/share/muster)'
       : `musterctl start ${proxies[0].name}`;
   return `Route= has no effect while no proxy is launched: ${remedy}`;
+}
+
+/** Warns, by unit, of the routes, the proxy and the access rules that a change removes. */
+export function lostRouteWarnings(
+  snapshot: ClusterSnapshot,
+  change: RoutingChange,
+): ReadonlyMap<string, readonly string[]> {
+  const stored = (name: string): UnitToStore[] => {
+    const unit = snapshot.units.get(name);
+    if (unit?.desiredState !== 'launched') return [];
+    const facts = unitFactsIn(snapshot, name, unit.hash);
+    return [{ name, project: unit.project?.name ?? null, desiredState: 'launched', facts }];
+  };
+  const changed = replacedUnitNames(change);
+  const before = [...changed]
+    .flatMap(stored)
+    .filter(({ facts: { routing } }) => (routing.routes ?? routing.proxy) !== undefined);
+  if (before.length === 0) return new Map();
+  const after = [
+    ...[...snapshot.units.keys()].filter((name) => !changed.has(name)).flatMap(stored),
+    ...change.units.filter(({ desiredState }) => desiredState === 'launched'),
+  ];
+  const served = new Set(after.flatMap(routesOf).map(routeKey));
+  const hasProxy = after.some(({ facts }) => facts.routing.proxy);
+  const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
+    (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
+  );
+  const warningsOf = (unit: UnitToStore): string[] => {
+    const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
+    const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
+    // A unit that loses routes may have been renamed, so any new host could be its replacement.
+    const open = newHosts.filter((host) => lost.length > 0 || hostsOf(next).includes(host));
+    const guarded = hostsOf(routesOf(unit)).filter((host) => hasDirectives(snapshot, host));
+    const orphans = unit.facts.routing.proxy && !hasProxy ? hostsWithOwners(after) : [];
+    return [
+      lost.length > 0 && `no unit serves ${shortList(lost.map(nameOf))} any more`,
+      open.length > 0 &&
+        guarded.length > 0 &&
+        `${shortList(guarded.map((host) => proxyCredentialPrefixes.directives + host))} does not apply to ${shortList(open)}, so a password or access list in it does not either: set ${proxyCredentialPrefixes.directives}${open[0]} first`,
+      orphans.length > 0 && `no proxy is left to serve ${shortList(orphans)}`,
+    ].filter((warning) => warning !== false);
+  };
+  return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
+}
+
+function routesOf({ facts }: UnitToStore): readonly Route[] {
+  return facts.routing.routes ?? [];
+}
+
+function hostsOf(routes: readonly Route[]): string[] {
+  return [...new Set(routes.map(({ host }) => host))];
+}
+
+function nameOf({ host, path }: Route): string {
+  return path === '/' ? host : host + path;
+}
+
+function hostsWithOwners(units: readonly UnitToStore[]): string[] {
+  const named = units.flatMap((unit) =>
+    hostsOf(routesOf(unit)).map((host) =>
+      unit.project === null ? host : `${host} of project ${unit.project}`,
+    ),
+  );
+  return [...new Set(named)].sort();
+}
+
+function hasDirectives({ credentials }: ClusterSnapshot, host: string): boolean {
+  return credentials.has(proxyCredentialPrefixes.directives + host);
 }

@@ -1,5 +1,7 @@
-import { InvalidInputError } from '@muster/core';
+import { setMaxListeners } from 'node:events';
+import { forEachLimited, InvalidInputError, messageOf, NotFoundError } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
+import type { RunsStoppedBody } from '@muster/protocol';
 import { localRunsQuery, runQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
@@ -10,12 +12,11 @@ import type { HandlersOf } from '../http/router.ts';
 import { assertUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { checkQuery } from '../v1/check-body.ts';
 import { readUnitName } from '../v1/read-request.ts';
-import { chooseCopyForRun } from './choose-place.ts';
+import { candidateUnitNames, chooseCopyForRun, resolveRunTarget } from './choose-place.ts';
 import type { runOperations } from './operations.ts';
-import { connectToRunner } from './reach-runner.ts';
-import type { OpenRun } from './reach-runner.ts';
+import { connectToRunner, isTooOldForRuns, peerClientOf } from './reach-runner.ts';
+import type { OpenRun, RunContext } from './reach-runner.ts';
 import { serveRun } from './serve-run.ts';
-import { stopRuns } from './stop-runs.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
@@ -39,10 +40,8 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
     '/v1/local/runs': {
       POST: async (exchange) => {
         assertUpgrade(exchange.req);
-        await serve(
-          exchange,
-          await connectToRunner(context, context.self.machineId, exchange.signal),
-        );
+        const open = await connectToRunner(context, context.self.machineId, exchange.signal);
+        await serve(exchange, open);
       },
       DELETE: async ({ req, res, query }) => {
         const { unit } = checkQuery(localRunsQuery, query);
@@ -102,4 +101,51 @@ function programOf({ work }: ExecRequest): string | null {
   if (work.type !== 'command') return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];
   return program.slice(0, maxProgramLength) || 'env';
+}
+
+const machinesAtOnce = 32;
+
+/** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
+async function stopRuns(
+  context: RunContext,
+  { name, only }: { readonly name: string; readonly only: string | undefined },
+  signal: AbortSignal,
+): Promise<RunsStoppedBody> {
+  const snapshot = (await context.units.cluster()).snapshot();
+  const found = resolveRunTarget(snapshot, name);
+  const holders = (found?.units ?? []).flatMap((unit) => [
+    ...(snapshot.assignments.get(unit)?.keys() ?? []),
+  ]);
+  const machines = new Set(only === undefined ? [...holders, ...snapshot.machines.keys()] : [only]);
+  const stopped: RunsStoppedBody['stopped'][number][] = [];
+  const failed: RunsStoppedBody['failed'][number][] = [];
+  // Node would warn about more than ten listeners of one signal.
+  setMaxListeners(0, signal);
+  await forEachLimited([...machines], machinesAtOnce, async (machine) => {
+    const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
+    try {
+      for (const each of found === null ? candidateUnitNames(name) : [found.name]) {
+        for (const unit of await stopOn(context, machine, each, signal))
+          stopped.push({ ...on, unit });
+      }
+    } catch (error) {
+      failed.push({ ...on, reason: messageOf(error) });
+    }
+  });
+  if (found !== null || stopped.length + failed.length > 0) return { stopped, failed };
+  throw new NotFoundError(`unit "${name}" does not exist`);
+}
+
+async function stopOn(
+  context: RunContext,
+  machine: string,
+  unit: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  if (machine === context.self.machineId) return context.runner?.stop(unit) ?? [];
+  const peer = await peerClientOf(context, machine);
+  return peer.stopLocalRuns(unit, signal).catch(async (error: unknown) => {
+    if (await isTooOldForRuns(peer, error)) return [];
+    throw error;
+  });
 }

@@ -57,13 +57,9 @@ async function answerOpen(
     channel.send('opened', { unit: run.unit, isNew: run.isNew });
     return run;
   } catch (error) {
-    const { status, code } = error instanceof ApiError ? error : httpStatusOfError(error);
-    const message = messageOf(error);
-    channel.send('refused', {
-      status: error instanceof ExecRefusedError ? 409 : status,
-      code,
-      message,
-    });
+    const failure = error instanceof ApiError ? error : httpStatusOfError(error);
+    const status = error instanceof ExecRefusedError ? 409 : failure.status;
+    channel.send('refused', { status, code: failure.code, message: messageOf(error) });
     return null;
   }
 }

@@ -9,10 +9,8 @@ import { workerRefusalMessage } from '../http/permission.ts';
 import type { HandlersOf } from '../http/router.ts';
 import type { serverOperations } from './operations.ts';
 
-export function serverHandlers({
-  servers,
-  maintenance,
-}: ApiContext): HandlersOf<typeof serverOperations> {
+export function serverHandlers(context: ApiContext): HandlersOf<typeof serverOperations> {
+  const { servers, maintenance } = context;
   const maintainer = (): NonNullable<ApiContext['maintenance']> => {
     if (maintenance !== undefined) return maintenance;
     const why =

@@ -47,10 +47,6 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
 
 function renderRun(unit: string, run: TimerRun & { readonly machine: string }): Row['run'] {
   const { at, machine, result, exit = null } = run;
-  return {
-    at,
-    machine,
-    result,
-    failure: hasTimerRunFailed(run) ? formatUnitFailure(unit, result, exit) : null,
-  };
+  const failure = hasTimerRunFailed(run) ? formatUnitFailure(unit, result, exit) : null;
+  return { at, machine, result, failure };
 }

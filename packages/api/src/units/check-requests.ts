@@ -106,16 +106,8 @@ export function checkRequests(
 ): { checked: readonly CheckedUnitRequest[]; problems: readonly UnitProblem[] } {
   const checked: CheckedUnitRequest[] = [];
   const problems: UnitProblem[] = [];
-  for (const {
-    name,
-    file,
-    desiredState,
-    restart,
-    startFailed,
-    stop,
-    replace,
-    rolling,
-  } of requests) {
+  for (const request of requests) {
+    const { name, file, desiredState, restart, startFailed, stop, replace, rolling } = request;
     const parsed = file === undefined ? null : reader.read(file);
     if (parsed instanceof UnitFileSyntaxError) {
       problems.push(syntaxProblem(name, parsed));

@@ -350,17 +350,13 @@ function chooseContent(
   return refuse(request, 409, 'content-missing', message);
 }
 
-function refuseMissing({ name, template, ...request }: CheckedUnitRequest): Refused {
+function refuseMissing(request: CheckedUnitRequest): Refused {
+  const { name, template } = request;
   const why =
     template === null
       ? 'and no unit file was given'
       : `nor does its template "${template}", and no unit file was given`;
-  return refuse(
-    { name, template, ...request },
-    404,
-    'not-found',
-    `unit "${name}" does not exist, ${why}`,
-  );
+  return refuse(request, 404, 'not-found', `unit "${name}" does not exist, ${why}`);
 }
 
 /** Refuses a new file without `Global=true` for a template that is currently loaded. */

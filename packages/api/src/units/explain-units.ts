@@ -2,7 +2,6 @@ import { closestWithin, NotFoundError, shortList } from '@muster/core';
 import type { ClusterSnapshot, Explanation } from '@muster/core';
 import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
 import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
-import { requestOrigin } from '../http/caller.ts';
 import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -10,38 +9,29 @@ import { readJson } from '../http/request-body.ts';
 import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
 import { readPlanRequest, unitNameInPath } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
+import { writeContextOf } from '../http/context.ts';
 
 /** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
-export async function getExplanation(
-  exchange: HttpExchange,
-  { units, explainer, clock }: ApiContext,
-): Promise<void> {
+export async function getExplanation(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const name = unitNameInPath(exchange);
-  const snapshot = await snapshotForRequest(exchange, { units, clock });
-  const explanation = withRestoreNotes(snapshot, name, explainer.explain(snapshot, name));
+  const snapshot = await snapshotForRequest(exchange, context);
+  const explanation = withRestoreNotes(snapshot, name, context.explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
   const body: ExplanationBody = { revision: snapshot.revision, ...explanation };
-  sendJson(exchange.res, 200, { ...body, ...(await storeOutageField({ units })) });
+  sendJson(exchange.res, 200, { ...body, ...(await storeOutageField(context)) });
 }
 
 /** Handles `POST /v1/plan`, the dry run of a write of units. */
-export async function postPlan(
-  exchange: HttpExchange,
-  { units, explainer, self, clock }: ApiContext,
-): Promise<void> {
+export async function postPlan(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const request = readPlanRequest(await readJson(exchange));
-  const origin = requestOrigin(exchange.req, self.hostname, clock.now());
-  sendJson(exchange.res, 200, await planUnits({ units, explainer, origin }, request));
+  sendJson(exchange.res, 200, await planUnits(writeContextOf(exchange, context), request));
 }
 
 export async function planUnits(
-  {
-    units: registry,
-    explainer,
-    origin,
-  }: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
+  writer: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
   { units: requests, destroy }: ReturnType<typeof readPlanRequest>,
 ): Promise<UnitsPlannedBody> {
+  const { units: registry, explainer, origin } = writer;
   const dryRun = await dryRunUnits(registry, requests, origin);
   const snapshot = (await registry.cluster()).snapshot();
   // A write would get a higher revision than everything that is stored.

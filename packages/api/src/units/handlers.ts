@@ -1,5 +1,4 @@
 import { NotFoundError } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
 import { rowKeys } from '@muster/protocol';
 import type {
   StatesBody,
@@ -33,7 +32,6 @@ import { restoreHoldField } from './held-requests.ts';
 import { writeWithWarnings } from './lint-units.ts';
 import type { unitOperations } from './operations.ts';
 import { waitForUnits } from './wait.ts';
-import type { WaitOptions } from './wait.ts';
 import { writeUnits } from './write-units.ts';
 
 export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
@@ -107,22 +105,16 @@ async function writeRequests(
 async function postDestroy(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const names = readDestroyRequest(await readJson(exchange));
   addAuditUnits(exchange.req, names);
-  const results = await destroyUnits(
-    context.units,
-    names,
-    writeContextOf(exchange, context).origin,
-  );
+  const { units, origin } = writeContextOf(exchange, context);
+  const results = await destroyUnits(units, names, origin);
   const mark = await restoreHoldField(context.units);
   sendJson(exchange.res, 200, { revision: highest(results), units: results, ...mark });
 }
 
 async function deleteUnit(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const name = unitNameInPath(exchange);
-  const [result] = await destroyUnits(
-    context.units,
-    [name],
-    writeContextOf(exchange, context).origin,
-  );
+  const { units, origin } = writeContextOf(exchange, context);
+  const [result] = await destroyUnits(units, [name], origin);
   if (result?.result === 'absent') throw new NotFoundError(`unit "${name}" does not exist`);
   if (result === undefined || result.result === 'conflict') throw busy(name);
   sendJson(exchange.res, 200, result);
@@ -136,13 +128,9 @@ function highest(results: readonly { readonly revision: number }[]): number {
   return results.reduce((max, { revision }) => Math.max(max, revision), 0);
 }
 
-interface WaitContext extends Pick<WaitOptions, 'explainer' | 'clock'> {
-  readonly units: UnitRegistry;
-}
-
 const headers = { 'Content-Type': 'application/x-ndjson' };
 
-async function postWait(exchange: HttpExchange, context: WaitContext): Promise<void> {
+async function postWait(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { res, signal } = exchange;
   const { units, explainer, clock } = context;
   const request = readWaitRequest(await readJson(exchange));

@@ -241,17 +241,13 @@ function templatesOf(
 function decideAll(
   checked: readonly CheckedUnitRequest[],
   templates: ReadonlyMap<string, UnitContent>,
-  {
-    stored,
-    placements,
-    kept,
-    ...common
-  }: Pick<UnitWriteContext, 'origin' | 'requestId' | 'changes'> & {
+  state: Pick<UnitWriteContext, 'origin' | 'requestId' | 'changes'> & {
     readonly stored: Stored;
     readonly placements: ReadonlyMap<string, UnitPlacements>;
     readonly kept: Kept;
   },
 ): UnitWriteDecision[] {
+  const { stored, placements, kept, ...common } = state;
   return checked.map((request) => {
     const copies = kept.get(request.name);
     const context = {

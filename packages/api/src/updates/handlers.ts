@@ -15,10 +15,9 @@ import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts'
 import { checkBody, checkQuery, readValidJson } from '../v1/check-body.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
 import type { updateOperations } from './operations.ts';
-import { planReboot } from './plan-reboot.ts';
+import { planReboot, writeReboot } from './write-reboot.ts';
 import { renderAbsentRows, renderUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
-import { writeReboot } from './write-reboot.ts';
 
 export function updateHandlers(
   context: ApiContext,
@@ -59,14 +58,10 @@ export function updateHandlers(
             : null;
         const holders = (await access?.registry.follow())?.holders().values() ?? [];
         const snapshot = (await units.cluster()).snapshot();
-        const body = renderUpdates(snapshot, explainer, {
-          at: clock.now(),
-          members: members ?? null,
-        });
-        await sendList(
-          exchange,
-          toJson({ ...body, absent: renderAbsentRows(snapshot, holders, body), ...silence }),
-        );
+        const now = { at: clock.now(), members: members ?? null };
+        const body = renderUpdates(snapshot, explainer, now);
+        const absent = renderAbsentRows(snapshot, holders, body);
+        await sendList(exchange, toJson({ ...body, absent, ...silence }));
       },
     },
     '/v1/updates/{group}': {

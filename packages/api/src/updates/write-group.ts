@@ -50,12 +50,8 @@ function patched(
   patch: UpdateGroupPatch,
   origin: Origin,
 ): Omit<UpdateGroup, 'name' | 'modRevision'> {
-  const {
-    slots,
-    settleMs,
-    zone = null,
-    window = null,
-  } = { ...defaultUpdateSettings, ...stored, ...patch };
+  const settings = { ...defaultUpdateSettings, ...stored, ...patch };
+  const { slots, settleMs, zone = null, window = null } = settings;
   const isPaused = patch.isPaused ?? stored?.paused !== undefined;
   return {
     slots,

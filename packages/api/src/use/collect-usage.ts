@@ -1,14 +1,14 @@
 import { isTooOld } from '@muster/client';
-import { forEachLimited, messageOf, withTimeout } from '@muster/core';
-import type { UsageSample } from '@muster/core';
-import type { UsageBody } from '@muster/protocol';
+import { compileGlob, forEachLimited, messageOf, NotFoundError, withTimeout } from '@muster/core';
+import type { ClusterSnapshot, Machine, UsageSample } from '@muster/core';
+import type { UsageBody, UsageQuery } from '@muster/protocol';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 import { matchesSchema } from '../v1/check-body.ts';
-import type { UsageSourceMachine } from './choose-machines.ts';
 
 type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
 type Gap = Omit<UsageBody['missing'][number], 'machine'>;
@@ -94,4 +94,43 @@ async function ask(
   if (!matchesSchema(usageCountersResponse, sample))
     return failed('gives an answer that is not valid');
   return { at: sample.at, units: sample.units };
+}
+
+type Records = Omit<ClusterSnapshot, 'projects'> & {
+  readonly projects: { has(name: string): boolean };
+};
+
+interface UsageSourceMachine {
+  readonly machine: string;
+  /** The machine's presence record, or undefined if it is absent. */
+  readonly presence: Pick<Machine, 'apiUrl'> | undefined;
+  readonly units: ReadonlySet<string>;
+}
+
+/**
+ * Returns the machines that have any of the wanted units.
+ * @throws {NotFoundError} for an unknown project
+ */
+export function machinesToPollForUsage(snapshot: Records, query: UsageQuery): UsageSourceMachine[] {
+  const { project } = query;
+  if (project !== undefined && !snapshot.projects.has(project)) {
+    throw new NotFoundError(`project ${quoted(project)} does not exist`);
+  }
+  const names = query.unit?.split(',') ?? ['*'];
+  const globs = names.map(compileGlob);
+  const ids = query.machine === undefined ? null : new Set(query.machine.split(','));
+  const chosen = new Map<string, Set<string>>();
+  // A kept unit has only a state, and a unit of an absent machine only an assignment.
+  for (const [unit, copies] of [...snapshot.assignments, ...snapshot.states]) {
+    if (project !== undefined && snapshot.units.get(unit)?.project?.name !== project) continue;
+    if (!names.includes(unit) && !globs.some((glob) => glob.matches(unit))) continue;
+    for (const id of copies.keys()) {
+      if (ids?.has(id) !== false) chosen.set(id, (chosen.get(id) ?? new Set<string>()).add(unit));
+    }
+  }
+  return [...chosen].map(([machine, units]) => ({
+    machine,
+    presence: snapshot.machines.get(machine),
+    units,
+  }));
 }

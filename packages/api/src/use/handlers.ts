@@ -4,8 +4,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { checkQuery } from '../v1/check-body.ts';
-import { collectUsage, localUsageSample } from './collect-usage.ts';
-import { machinesToPollForUsage } from './choose-machines.ts';
+import { collectUsage, localUsageSample, machinesToPollForUsage } from './collect-usage.ts';
 import type { usageOperations } from './operations.ts';
 
 const maxRounds = 20;

@@ -6,8 +6,7 @@ import type { Peers } from '../http/peers.ts';
 import { fakePeers } from '../testing/fake-peers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { collectUsage } from './collect-usage.ts';
-import { machinesToPollForUsage } from './choose-machines.ts';
+import { collectUsage, machinesToPollForUsage } from './collect-usage.ts';
 
 jest.setTimeout(30_000);
 

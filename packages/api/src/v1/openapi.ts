@@ -111,16 +111,14 @@ function describeOperation(
       ...parameters('query', query?.properties ?? {}, components),
       ...parameters('header', headers?.properties ?? {}, components),
     ],
-    ...(body === undefined
-      ? {}
-      : {
-          requestBody: { required: true, content: contentOf(bodyType, body, components) },
-        }),
+    ...(body && {
+      requestBody: { required: true, content: contentOf(bodyType, body, components) },
+    }),
     responses: {
       ...mapEntries(responses, (schema) => {
         return { description: 'Success.', content: contentOf(contentType, schema, components) };
       }),
-      ...errorResponses([...new Set(codes)], components),
+      ...errorResponses(codes, components),
     },
   };
 }

@@ -116,11 +116,8 @@ export function readRevisionQuery(
   name: 'afterRevision' | 'newerThan' | 'since',
 ): number {
   const text = query.get(name) ?? '0';
-  return checkBody(
-    longListQuery.properties[name],
-    /^\d{1,16}$/.test(text) ? Number(text) : text,
-    name,
-  );
+  const value = /^\d{1,16}$/.test(text) ? Number(text) : text;
+  return checkBody(longListQuery.properties[name], value, name);
 }
 
 function readUnits(units: readonly UnitRequest[]): readonly UnitRequest[] {
