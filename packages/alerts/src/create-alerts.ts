@@ -76,12 +76,9 @@ export function createAlerts(options: AlertsOptions): Alerts {
       metrics.setSources({
         causes: () => {
           const snapshot = snapshotOrNull(view);
-          const known = {
-            now: clock.now(),
-            silentSince: view.silentSince(),
-            survey: servers.last ?? undefined,
-          };
-          return snapshot && findCauses({ ...known, snapshot }, explainer);
+          const known = { now: clock.now(), silentSince: view.silentSince() };
+          const survey = servers.last ?? undefined;
+          return snapshot && findCauses({ ...known, survey, snapshot }, explainer);
         },
       });
       const observe = (): Promise<CauseObservation> => observeCauses(view, explainer, options);

@@ -45,11 +45,9 @@ export function updateCauseTimes(
   const keys = new Set([...times.keys(), ...openKeys, ...observation.subjects.keys()]);
   return new Map(
     [...keys].flatMap((key) => {
-      const [last, subject, isOpen] = [
-        times.get(key),
-        observation.subjects.get(key),
-        openKeys.has(key),
-      ];
+      const last = times.get(key);
+      const subject = observation.subjects.get(key);
+      const isOpen = openKeys.has(key);
       const holds = isOpen
         ? subject !== undefined || observation.isPartial
         : subject?.isExcused === false;

@@ -122,10 +122,8 @@ class Reporter {
     this.#countedAt = clock.monotonic();
     this.#times = updateCauseTimes(this.#times, observation, stored.open, ms);
     const moment = { observation, times: this.#times, afterMs: notify.afterMs, revision, now };
-    const next = addDueChanges(
-      result === null ? stored : applyDeliveryResult(stored, result, now),
-      moment,
-    );
+    const delivered = result === null ? stored : applyDeliveryResult(stored, result, now);
+    const next = addDueChanges(delivered, moment);
     if (next !== stored) {
       const written = await leadership.writeNotified(next, notify.modRevision);
       if (written === null) throw new ConflictError('the notifications or the leader have changed');

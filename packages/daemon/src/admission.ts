@@ -21,10 +21,8 @@ export async function createAdmission(
   { config, hasAgent, clock, log }: DaemonOptions,
   bootId: string,
 ): Promise<MachineAdmission> {
-  const expiry =
-    config.membership?.etcd === null
-      ? await checkCertificateExpiry(config.state, clock.now())
-      : null;
+  const isManaged = config.membership?.etcd === null;
+  const expiry = isManaged ? await checkCertificateExpiry(config.state, clock.now()) : null;
   if (expiry !== null || !hasAgent) return new MachineAdmission(expiry);
   const refusedIn = await new DuplicateMachineFile(config.runtime, log).load(bootId);
   return new MachineAdmission(refusedIn === bootId ? duplicateReason : null);

@@ -74,28 +74,15 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
   const { machine } = running;
   const log = context.log.child({ component: 'agent' });
   const { systemd, outage } = connectSystemd(context);
-  const environment = new MachineEnvUpdater(config.runtime, {
-    registry: registry.agent,
-    machine,
-    log,
-  });
+  const shared = { registry: registry.agent, clock, log };
+  const environment = new MachineEnvUpdater(config.runtime, { ...shared, machine });
   const checkpoints = openCheckpoints(config, machine.bootId, log);
-  const retirement = new MachineRetirement({
-    registry: registry.agent,
-    openView: () => registry.units.cluster(),
-    systemd,
-    checkpoints,
-    clock,
-    log,
-  });
+  const openView = () => registry.units.cluster();
+  const retirement = new MachineRetirement({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
   const containers = new Podman(local);
-  const prober = new MachineProber({
-    ...local,
-    address: () => running.machine.address,
-    clock,
-    log,
-  });
+  const address = (): string | null => running.machine.address;
+  const prober = new MachineProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
   const agent = new Agent({
     containers,

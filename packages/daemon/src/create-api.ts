@@ -29,6 +29,7 @@ export function createApi(
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
   const { id, version } = context.running.machine;
+  const linterOptions = { path: env['PATH'], limitMs: lintTimeoutMs, directory: config.runtime };
   return new DaemonApi({
     ...member?.apiOptions,
     units: registry.units,
@@ -42,12 +43,7 @@ export function createApi(
     runner,
     explainer: createExplainer(),
     meter,
-    linter: new QueuedLinter({
-      path: env['PATH'],
-      limitMs: lintTimeoutMs,
-      directory: config.runtime,
-      log,
-    }),
+    linter: new QueuedLinter({ ...linterOptions, log }),
     self: {
       machineId: id,
       version,

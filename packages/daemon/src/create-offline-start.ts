@@ -35,36 +35,18 @@ export async function createOfflineStart(context: DaemonContext): Promise<Offlin
     afterMs: config.agent.offlineMs,
     barrier: offlineStartBlocker({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
   });
-  const expiry =
-    config.membership === undefined
-      ? null
-      : await checkCertificateExpiry(config.state, clock.now());
+  const expiry = config.membership ? await checkCertificateExpiry(config.state, clock.now()) : null;
   if (expiry !== null) offlineStart.forbid(expiry);
+  const shared = { registry: registry.agent, assignments, log };
   const store = new KeptUnitsFile(config.state);
-  const keptFiles = new KeptUnitFileCollector({
-    registry: registry.agent,
-    store,
-    assignments,
-    log,
-  });
-  const assignmentCache = new AssignmentCache({
-    registry: registry.agent,
-    assignments,
-    keptFiles,
-    clock,
-    log,
-  });
+  const keptFiles = new KeptUnitFileCollector({ ...shared, store });
+  const assignmentCache = new AssignmentCache({ ...shared, keptFiles, clock });
   const onDuplicate = async (): Promise<void> => {
     offlineStart.forbid('another machine with its id is alive');
     await duplicateFile.save(bootId);
   };
-  return {
-    offlineStart,
-    assignmentCache,
-    keptFiles,
-    onDuplicate,
-    onAccepted: () => duplicateFile.forget(),
-  };
+  const onAccepted = (): Promise<void> => duplicateFile.forget();
+  return { offlineStart, assignmentCache, keptFiles, onDuplicate, onAccepted };
 }
 
 export function openAssignmentFile(context: DaemonContext): AssignmentFile {

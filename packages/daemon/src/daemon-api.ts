@@ -9,7 +9,7 @@ import type {
 } from '@muster/api';
 import type { ExecResult } from '@muster/core';
 import type { Config, ListenAddress } from '@muster/host';
-import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
+import { advertisedApiUrl, bracketIpv6, isDiskFullError, readApiTls } from '@muster/host';
 
 interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
   readonly inherited: readonly InheritedSocket[];
@@ -19,32 +19,23 @@ interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
 
 /** The API server. It uses the same certificates to serve requests and to call other machines. */
 export class DaemonApi {
-  readonly #inherited: readonly InheritedSocket[];
-  readonly #readSocket: string;
+  readonly #options: DaemonApiOptions;
   /** Returns a client for another machine, with this machine's current certificates. */
   readonly peers: Peers;
   /** The likely cause of an etcd outage, for error responses. Null if none is known. */
   outageReason: string | null = null;
+  /** The addresses on which the server listens. `listen` sets them. */
+  bound: readonly string[] = [];
+  /** Whether `listen` has skipped unix sockets because their file system was full. */
+  lacksSockets = false;
   readonly #server: ApiServer;
   #tls: TlsMaterial | null = null;
-  #bound: readonly string[] = [];
-  #lacksSockets = false;
 
-  constructor({ inherited, readSocket, ...options }: DaemonApiOptions) {
-    this.#inherited = inherited;
-    this.#readSocket = readSocket;
-    const { access } = options;
-    this.peers = (machine, apiUrl) => createPeers(this.#tls, access)(machine, apiUrl);
-    this.#server = createApiServer({
-      ...options,
-      peers: this.peers,
-      outageReason: () => this.outageReason,
-    });
-  }
-
-  /** The addresses on which the server listens. */
-  get bound(): readonly string[] {
-    return this.#bound;
+  constructor(options: DaemonApiOptions) {
+    this.#options = options;
+    this.peers = (machine, apiUrl) => createPeers(this.#tls, options.access)(machine, apiUrl);
+    const outageReason = (): string | null => this.outageReason;
+    this.#server = createApiServer({ ...options, peers: this.peers, outageReason });
   }
 
   /**
@@ -55,29 +46,24 @@ export class DaemonApi {
    */
   async listen(config: Config['api'], address: string | null): Promise<string | null> {
     const tls = config.tls === null ? null : await readApiTls(config.tls);
-    const options = { tls, insecure: config.insecure, inherited: this.#inherited };
-    const readSocket = { path: this.#readSocket, group: 'muster-read' };
+    const options = { tls, insecure: config.insecure, inherited: this.#options.inherited };
+    const readSocket = { path: this.#options.readSocket, group: 'muster-read' };
     const all = config.listen.map(formatListenAddress);
     const tcp = config.listen.filter(({ type }) => type === 'tcp').map(formatListenAddress);
     // Creating a unix socket fails on a full disk. musterd must run its units anyway.
     const complete = await this.#server.listen(all, { ...options, readSocket }).catch(nullIfNoRoom);
-    this.#bound =
+    this.bound =
       complete ??
       (await this.#server.listen(all, options).catch(nullIfNoRoom)) ??
       (await this.#server.listen(tcp, options));
-    this.#lacksSockets = complete === null;
+    this.lacksSockets = complete === null;
     this.#tls = tls;
     return this.urlAt(address);
   }
 
-  /** Whether `listen` has skipped unix sockets because their file system was full. */
-  get lacksSockets(): boolean {
-    return this.#lacksSockets;
-  }
-
   /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   urlAt(address: string | null): string | null {
-    return advertisedApiUrl(this.#bound, address, this.#tls !== null);
+    return advertisedApiUrl(this.bound, address, this.#tls !== null);
   }
 
   runOwnCommand(command: OwnCommand): Promise<ExecResult> {
@@ -101,6 +87,5 @@ function nullIfNoRoom(error: unknown): null {
 /** Formats an address as the API server accepts it. */
 export function formatListenAddress(address: ListenAddress): string {
   if (address.type === 'unix') return `unix:${address.path}`;
-  const host = address.host.includes(':') ? `[${address.host}]` : address.host;
-  return `tcp:${host}:${address.port}`;
+  return `tcp:${bracketIpv6(address.host)}:${address.port}`;
 }

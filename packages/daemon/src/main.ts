@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { MusterError, version } from '@muster/core';
+import { messageOf, MusterError, version } from '@muster/core';
 import {
   acquireInstanceLock,
   ConfigError,
@@ -150,10 +150,8 @@ async function hasUnitsLeft(config: Config, log: RootLog): Promise<boolean> {
 }
 
 function exitLate(log: RootLog): void {
-  log.warn(
-    { stopWithinMs },
-    'etcd or systemd does not answer: musterd exits without a graceful stop',
-  );
+  const message = 'etcd or systemd does not answer: musterd exits without a graceful stop';
+  log.warn({ stopWithinMs }, message);
   process.exit(0);
 }
 
@@ -177,12 +175,8 @@ main().then(
       process.exitCode = exitMisuse;
       return;
     }
-    const text =
-      error instanceof MusterError
-        ? error.message
-        : error instanceof Error
-          ? (error.stack ?? error.message)
-          : String(error);
+    const isUnexpected = error instanceof Error && !(error instanceof MusterError);
+    const text = isUnexpected ? (error.stack ?? error.message) : messageOf(error);
     process.stderr.write(`musterd: ${text}\n`);
     process.exitCode = exitFailure;
   },

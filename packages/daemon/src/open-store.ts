@@ -14,10 +14,10 @@ export async function openStore(
   context: Omit<DaemonContext, 'registry' | 'admin'>,
   { etcd, objection }: { etcd: DevEtcd | null; objection: () => Promise<string | null> },
 ): Promise<Pick<DaemonContext, 'registry' | 'admin'>> {
-  const { config, clock, knownStore, acceptStore, metrics, status } = context;
+  const { config, clock, log, knownStore, acceptStore, metrics, status } = context;
   const { machine } = context.running;
   if (!acceptStore && (await knownStore.load()) === null) {
-    const checkpoints = await openCheckpoints(config, machine.bootId, context.log).load();
+    const checkpoints = await openCheckpoints(config, machine.bootId, log).load();
     if (checkpoints.size > 0) {
       throw new StoreUntrustedError(
         `units of a cluster run here, but ${config.state} does not say of which; start musterd once with --accept-store to join the one that is configured`,
@@ -25,25 +25,18 @@ export async function openStore(
     }
   }
   const tls = config.etcd.tls === null ? null : await readEtcdTls(config.etcd.tls);
-  const outage = new OutageLog({
-    code: 'store-unavailable',
-    name: 'etcd',
-    clock,
-    log: context.log,
-  });
-  const log = context.log.child({ component: 'registry' });
+  const outage = new OutageLog({ code: 'store-unavailable', name: 'etcd', clock, log });
+  const shared = { prefix: config.etcd.prefix, log: log.child({ component: 'registry' }) };
   const admin = openEtcdAdmin({
+    ...shared,
     endpoints: etcd === null ? config.etcd.endpoints : [etcd.endpoint],
     ...(tls === null ? {} : { tls }),
-    prefix: config.etcd.prefix,
     ownAddress: config.membership?.address ?? machine.address,
-    log,
   });
   const registry = openRegistryOn(admin.store, {
-    prefix: config.etcd.prefix,
+    ...shared,
     machineId: machine.id,
     clock,
-    log,
     knownStore,
     objection,
     isEtcdManaged: config.membership?.etcd === null,

@@ -66,11 +66,8 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     logCertificateProblems(await checkConfiguredCertificates(config), log);
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
-    context.running.machine = {
-      ...machine,
-      ...(await readMachineFeatures(config.agent.manager)),
-      apiUrl,
-    };
+    const features = await readMachineFeatures(config.agent.manager);
+    context.running.machine = { ...machine, ...features, apiUrl };
     await services.member?.notices.begin();
     await runLoops(context, services, signal);
   } finally {

@@ -27,41 +27,31 @@ export async function watchMachineProblems(
   { api, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const disks = watchDisks(
-    {
-      directories: [running.config.state, running.config.runtime],
-      clock,
-      log,
-      onProblem: (diskProblem) => updateMachine({ diskProblem }),
-      catchUp: async () => {
-        await Promise.all([
-          knownStore.catchUp(),
-          leaseStore.catchUp(),
-          api.lacksSockets && api.listen(running.config.api, running.machine.address),
-        ]);
-      },
+  const disks = {
+    directories: [running.config.state, running.config.runtime],
+    onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
+    catchUp: async () => {
+      await Promise.all([
+        knownStore.catchUp(),
+        leaseStore.catchUp(),
+        api.lacksSockets && api.listen(running.config.api, running.machine.address),
+      ]);
     },
-    signal,
-  );
-  const time = watchClock(
-    {
-      machine: running.machine.id,
-      clock,
-      log,
-      leader: () => registry.leader(),
-      fetchServerTime: async (url) => {
-        const { tls } = running.config.api;
-        return fetchServerTime(url, {
-          signal,
-          ...(tls !== null && { tls: await readApiTls(tls) }),
-        });
-      },
-      onStep: () => member?.checkCertificates(),
-      onSkew: (clockSkew) => updateMachine({ clockSkew }),
+  };
+  const time = {
+    machine: running.machine.id,
+    leader: () => registry.leader(),
+    fetchServerTime: async (url: string) => {
+      const { tls } = running.config.api;
+      return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
     },
-    signal,
-  );
-  const watches = [disks, time];
+    onStep: () => member?.checkCertificates(),
+    onSkew: (clockSkew: MachineFacts['clockSkew']) => updateMachine({ clockSkew }),
+  };
+  const watches = [
+    watchDisks({ ...disks, clock, log }, signal),
+    watchClock({ ...time, clock, log }, signal),
+  ];
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
     const { address } = membership;
@@ -89,9 +79,7 @@ export function watchMachineFacts(
   signal: AbortSignal,
 ): Promise<void> {
   const urlAt = (address: string | null): string | null => api.urlAt(address);
-  const programs = {
-    podman: podmanVersionReaders[config.agent.manager],
-    haproxy: readHaproxyVersion,
-  };
-  return watchFacts({ running, clock, log, urlAt, ...programs, publish }, signal);
+  const podman = podmanVersionReaders[config.agent.manager];
+  const haproxy = readHaproxyVersion;
+  return watchFacts({ running, clock, log, urlAt, podman, haproxy, publish }, signal);
 }

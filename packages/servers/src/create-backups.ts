@@ -46,20 +46,17 @@ export function backupApiOptions(
 
 /** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
-  context: ComponentContext,
-  {
-    health,
-    admission,
-    ...store
-  }: StoreOptions & { health: LocalServerHealth; admission: MachineAdmission },
+  context: ComponentContext & StoreOptions & { readonly admission: MachineAdmission },
+  health: LocalServerHealth,
 ): ReconcileLoop | null {
-  const parts = backupParts(context, store);
+  const { running, registry, admin, admission } = context;
+  const parts = backupParts(context, { registry, admin });
   if (parts === null) return null;
   const hourly = new HourlyBackups({
     ...parts,
     // A refused machine may have the data of a cluster that was restored elsewhere.
     knownRevision: () => (admission.refusal === null ? parts.knownRevision() : null),
-    isEnabled: () => context.running.config.backups.enabled,
+    isEnabled: () => running.config.backups.enabled,
     report: (backup) => health.report({ backup }),
   });
   return new ReconcileLoop({

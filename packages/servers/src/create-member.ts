@@ -8,6 +8,7 @@ import type { BackupApiDependencies } from './create-backups.ts';
 import type { ServerHealthComponent } from './create-server-health.ts';
 import { readEtcdOptions } from './members/etcd-options.ts';
 import { createJoinAndRevokeHooks } from './members/machine-hooks.ts';
+import type { MemberContext } from './members/member-context.ts';
 import { renewCertificatesIfDue } from './members/renew-certificates.ts';
 import { ServerListController } from './members/server-list-controller.ts';
 import { RestoreNoticeService } from './notices/restore-notice-service.ts';
@@ -79,7 +80,7 @@ export function createMembershipComponent(
     log.error({}, deniedReason);
   };
   const roster = new ServerListController({ ...shared, onServers, onDenied, isLeading });
-  const backups = createBackupLoop(context, { registry, admin, admission, health: health.own });
+  const backups = createBackupLoop(context, health.own);
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
@@ -92,10 +93,8 @@ export function createMembershipComponent(
       offlineStart = start;
       const noticeLoops = notices.loops({ useServers: onServers, isLeading, forbidOfflineStart });
       const all = [...health.loops, backups, roster, ...loops, ...noticeLoops];
-      return Promise.race([
-        ...all.flatMap((loop) => loop?.run(signal) ?? []),
-        untilAborted(signal),
-      ]);
+      const runs = all.flatMap((loop) => loop?.run(signal) ?? []);
+      return Promise.race([...runs, untilAborted(signal)]);
     },
     setLeading: (isNowLeading) => {
       leads = isNowLeading;
@@ -123,8 +122,7 @@ function clusterAccess({ registry, admin }: Context, membership: Membership): Cl
 
 /** Creates the loops that save the list of servers, renew certificates and follow the address. */
 function createMembershipLoops(
-  context: Pick<Context, 'running' | 'registry' | 'admin' | 'clock'> &
-    Pick<RestoreNoticeOptions, 'membership' | 'state' | 'log'>,
+  context: MemberContext & Pick<Context, 'running'>,
   { reloadApi, requestReload }: MemberOptions,
 ) {
   const { running, registry, admin, state, clock, log } = context;

@@ -5,6 +5,9 @@ import type { Registry } from 'prom-client';
 /** The upper bounds of histogram buckets in seconds, from a local call to a noticeable delay. */
 const buckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5];
 
+/** Maps the last part of a gauge's name to its help text and the function for its value. */
+export type GaugeTable<T> = Record<string, [string, (of: T) => number | null | undefined]>;
+
 /** Creates Prometheus metrics in one registry. */
 export class MetricFactory {
   readonly #registers: [Registry];
@@ -41,29 +44,31 @@ export class MetricFactory {
 
   /** @param read - returns the value whenever the metrics are requested; it must not decrease */
   computedCounter(name: string, help: string, read: () => number): void {
-    const counter: Counter = new Counter({
-      name,
-      help,
-      registers: this.#registers,
-      collect: () => {
-        counter.reset();
-        counter.inc(read());
-      },
-    });
+    const collect = (): void => {
+      counter.reset();
+      counter.inc(read());
+    };
+    const counter = new Counter({ name, help, registers: this.#registers, collect });
   }
 
   /** @param read - returns the value whenever the metrics are requested; null for no value */
   computedGauge(name: string, help: string, read: () => number | null): void {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      registers: this.#registers,
-      collect: () => {
-        const value = read();
-        if (value === null) gauge.remove();
-        else gauge.set(value);
-      },
-    });
+    const collect = (): void => {
+      const value = read();
+      if (value === null) gauge.remove();
+      else gauge.set(value);
+    };
+    const gauge = new Gauge({ name, help, registers: this.#registers, collect });
+  }
+
+  /** Creates gauges that are computed from one source. They have no value while that is absent. */
+  gaugeTable<T>(prefix: string, source: () => T | null | undefined, table: GaugeTable<T>): void {
+    for (const [name, [help, valueOf]] of Object.entries(table)) {
+      this.computedGauge(`${prefix}_${name}`, help, () => {
+        const found = source();
+        return found == null ? null : (valueOf(found) ?? null);
+      });
+    }
   }
 
   /** Creates a gauge that has a value for each value of a label. */
@@ -72,21 +77,16 @@ export class MetricFactory {
     { name, help }: { name: string; help: string },
     read: () => ReadonlyMap<string, number>,
   ): void {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      labelNames: [label],
-      registers: this.#registers,
-      collect: () => {
-        gauge.reset();
-        for (const [value, count] of read()) gauge.set({ [label]: value }, count);
-      },
-    });
+    const collect = (): void => {
+      gauge.reset();
+      for (const [value, count] of read()) gauge.set({ [label]: value }, count);
+    };
+    const labelNames = [label];
+    const gauge = new Gauge({ name, help, labelNames, registers: this.#registers, collect });
   }
 
   /** Creates a counter and a histogram for calls. The label contains the name of the operation. */
-  calls(what: { prefix: string; label: string; of: string }): CallObserver {
-    const { prefix, label, of } = what;
+  calls(prefix: string, label: string, of: string): CallObserver {
     const durations = this.seconds(
       `${prefix}_duration_seconds`,
       `How long ${of} took, by ${label}.`,

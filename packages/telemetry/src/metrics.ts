@@ -72,7 +72,7 @@ export function createMetrics(clock: Clock): Metrics {
   factory.computedGauge(
     'muster_machine_registered',
     'Whether this machine is registered: 0 or 1; no value where no unit can run.',
-    () => (sources.agent == null ? null : flag(sources.registry?.agent.session() != null)),
+    () => (sources.agent == null ? null : Number(sources.registry?.agent.session() != null)),
   );
   factory.computedGauge(
     'muster_agent_units_without_store',
@@ -119,9 +119,8 @@ function loopMetrics(
     'loop',
     'result',
   ]);
-  const durations = factory.seconds('muster_loop_pass_duration_seconds', 'How long a pass took.', [
-    'loop',
-  ]);
+  const help = 'How long a pass took.';
+  const durations = factory.seconds('muster_loop_pass_duration_seconds', help, ['loop']);
   const passed = (loop: string): AgentObserver['passed'] => {
     for (const result of ['ok', 'failed']) passes.inc({ loop, result }, 0);
     return ({ ms, isFailed }) => {
@@ -156,17 +155,11 @@ function addUnitStates(
 ): void {
   const states = ['active', 'activating', 'deactivating', 'failed', 'inactive', 'reloading'];
   const none = new Map(states.map((state) => [state, 0]));
-  factory.computedGauges(
-    'active_state',
-    {
-      name: 'muster_agent_units',
-      help: "This machine's units by systemd's active state; no value where none can run.",
-    },
-    () => {
-      const counts = agent()?.activeStates();
-      return counts === undefined ? new Map() : new Map([...none, ...counts]);
-    },
-  );
+  const help = "This machine's units by systemd's active state; no value where none can run.";
+  factory.computedGauges('active_state', { name: 'muster_agent_units', help }, () => {
+    const counts = agent()?.activeStates();
+    return counts === undefined ? new Map() : new Map([...none, ...counts]);
+  });
   factory.computedGauge(
     'muster_agent_units_flapping',
     'Units of this machine that are restarted again and again; no value where none can run.',
@@ -216,45 +209,36 @@ function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerO
 
 /** @param lastPlan - returns null on a machine that does not lead */
 function addPlanMetrics(factory: MetricFactory, lastPlan: () => PlanCounts | null): void {
-  const gauge = (name: string, help: string, valueOf: (plan: PlanCounts) => number): void =>
-    factory.computedGauge(`muster_scheduler_${name}`, help, () => {
-      const plan = lastPlan();
-      return plan && valueOf(plan);
-    });
   const others = 'no value on other machines.';
   const followers = 'no value on machines that do not lead.';
-  gauge('units', `Units of the cluster, as the leader saw them last; ${others}`, (p) => p.units);
-  gauge(
-    'machines',
-    `Machines of the cluster, as the leader saw them last; ${others}`,
-    (p) => p.machines,
-  );
-  gauge('unplaced_units', `Units that the leader could not place; ${others}`, (p) => p.unplaced);
-  gauge('absent_machines', `Absent machines that have units; ${followers}`, (p) => p.absent);
-  gauge('brake', `Whether units of absent machines are held back, 0 or 1; ${followers}`, (p) =>
-    Number(p.isBraked),
-  );
+  factory.gaugeTable('muster_scheduler', lastPlan, {
+    units: [`Units of the cluster, as the leader saw them last; ${others}`, (p) => p.units],
+    machines: [
+      `Machines of the cluster, as the leader saw them last; ${others}`,
+      (p) => p.machines,
+    ],
+    unplaced_units: [`Units that the leader could not place; ${others}`, (p) => p.unplaced],
+    absent_machines: [`Absent machines that have units; ${followers}`, (p) => p.absent],
+    brake: [
+      `Whether units of absent machines are held back, 0 or 1; ${followers}`,
+      (p) => Number(p.isBraked),
+    ],
+  });
   const help = `Machines with a cordon or a task, by state; ${followers}`;
   factory.computedGauges(
     'state',
     { name: 'muster_scheduler_maintenance_machines', help },
     () => lastPlan()?.maintenance ?? new Map(),
   );
-  gauge('reboots_needed', `Machines that need a reboot; ${followers}`, (p) => p.rebootsNeeded);
-  gauge(
-    'reboot_problems',
-    `Machines whose reboot has a problem; ${followers}`,
-    (p) => p.rebootProblems,
-  );
-  gauge('moves', `Moves of units under way; ${followers}`, (p) => p.moves);
+  factory.gaugeTable('muster_scheduler', lastPlan, {
+    reboots_needed: [`Machines that need a reboot; ${followers}`, (p) => p.rebootsNeeded],
+    reboot_problems: [`Machines whose reboot has a problem; ${followers}`, (p) => p.rebootProblems],
+    moves: [`Moves of units under way; ${followers}`, (p) => p.moves],
+  });
 }
 
 function registryMetrics(factory: MetricFactory): Metrics['registry'] {
-  const call = factory.calls({
-    prefix: 'muster_registry_request',
-    label: 'operation',
-    of: 'requests to etcd',
-  });
+  const call = factory.calls('muster_registry_request', 'operation', 'requests to etcd');
   const opened = factory.counter(
     'muster_registry_watches_opened_total',
     'Watches that were opened.',
@@ -286,46 +270,35 @@ function addStoreMetrics(
   registry: () => MetricSources['registry'] | undefined,
   clock: Clock,
 ): void {
-  factory.computedGauge(
-    'muster_registry_store_revision',
-    'The highest revision of the store that was seen; no value while the store is not trusted.',
-    () => registry()?.revision() ?? null,
-  );
-  factory.computedGauge(
-    'muster_registry_store_trusted',
-    'Whether the store is the one this machine belongs to: 0 means that nothing is touched.',
-    () => flag(registry()?.isTrusted() ?? null),
-  );
-  factory.computedGauge(
-    'muster_registry_contact_seconds',
-    'For how long the store has answered every request; 0 if it does not answer.',
-    () => {
-      const contact = registry()?.contact;
-      if (contact === undefined) return null;
-      const since = contact.unbrokenSince();
-      return since === null ? 0 : (clock.monotonic() - since) / 1000;
-    },
-  );
-}
-
-function flag(value: boolean | null): number | null {
-  return value === null ? null : Number(value);
+  factory.gaugeTable('muster_registry', registry, {
+    store_revision: [
+      'The highest revision of the store that was seen; no value while the store is not trusted.',
+      (store) => store.revision(),
+    ],
+    store_trusted: [
+      'Whether the store is the one this machine belongs to: 0 means that nothing is touched.',
+      (store) => Number(store.isTrusted()),
+    ],
+    contact_seconds: [
+      'For how long the store has answered every request; 0 if it does not answer.',
+      ({ contact }) => {
+        const since = contact.unbrokenSince();
+        return since === null ? 0 : (clock.monotonic() - since) / 1000;
+      },
+    ],
+  });
 }
 
 function systemdMetrics(
   factory: MetricFactory,
   isUsed: () => boolean,
 ): { bus: BusObserver; jobEnded: (end: JobEnd) => void } {
-  const call = factory.calls({
-    prefix: 'muster_systemd_call',
-    label: 'member',
-    of: 'D-Bus calls',
-  });
+  const call = factory.calls('muster_systemd_call', 'member', 'D-Bus calls');
   let isConnected = false;
   factory.computedGauge(
     'muster_systemd_connected',
     'Whether the message bus is connected: 0 or 1; no value where no unit can run.',
-    () => (isUsed() ? flag(isConnected) : null),
+    () => (isUsed() ? Number(isConnected) : null),
   );
   const connections = factory.counter(
     'muster_systemd_connections_total',

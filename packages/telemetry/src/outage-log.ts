@@ -26,7 +26,6 @@ export class OutageLog {
   readonly #closed = new AbortController();
   /** The start of the outage in ms of the monotonic clock; null if there is none. */
   #since: number | null = null;
-  #isSilent = false;
   #pendingEnd: AbortController | null = null;
 
   constructor(options: OutageOptions) {
@@ -36,7 +35,6 @@ export class OutageLog {
   /** Has to be called when the service does not answer. An outage may cause several calls. */
   began(err: unknown): void {
     const { clock, log, code, name } = this.#options;
-    this.#isSilent = true;
     this.#pendingEnd?.abort();
     if (this.#since !== null || this.#closed.signal.aborted) return;
     this.#since = clock.monotonic();
@@ -46,7 +44,6 @@ export class OutageLog {
 
   /** Has to be called when the service answers. */
   ended(): void {
-    this.#isSilent = false;
     if (this.#since !== null) void this.#end(this.#since, this.#options.clock.monotonic());
   }
 
@@ -61,7 +58,7 @@ export class OutageLog {
     const pendingEnd = new AbortController();
     this.#pendingEnd = pendingEnd;
     await clock.sleep(steadyMs, pendingEnd.signal);
-    if (pendingEnd.signal.aborted || this.#isSilent) return;
+    if (pendingEnd.signal.aborted) return;
     this.#since = null;
     log.mute(code, false);
     log.info({ seconds: Math.round((at - since) / 1000) }, `${name} answers again`);

@@ -1,6 +1,6 @@
 import { quorumStatusOf, isMemberDown, tolerableVoterFailures } from '@muster/core/recovery';
 import type { ServerHealth, ServerSurvey, QuorumStatus } from '@muster/core/recovery';
-import type { MetricFactory } from './metric-factory.ts';
+import type { GaugeTable, MetricFactory } from './metric-factory.ts';
 
 /** This server's health, and its view of all servers. Both are null without a managed etcd. */
 export interface ServerMetricSource {
@@ -8,11 +8,9 @@ export interface ServerMetricSource {
   readonly survey: ServerSurvey | null;
 }
 
-type Gauges<T> = Readonly<Record<string, readonly [string, (of: T) => number | null | undefined]>>;
-
 const seconds = (ms: number | null | undefined): number | null => (ms == null ? null : ms / 1000);
 
-const ofVotes: Gauges<QuorumStatus> = {
+const ofVotes: GaugeTable<QuorumStatus> = {
   voters: ['Members of etcd that vote.', ({ voters }) => voters],
   voters_answering: ['Voters that answer this server.', ({ answering }) => answering],
   voters_spare: [
@@ -21,7 +19,7 @@ const ofVotes: Gauges<QuorumStatus> = {
   ],
 };
 
-const ofOwn: Gauges<ServerHealth> = {
+const ofOwn: GaugeTable<ServerHealth> = {
   database_bytes: ["The size of this server's database.", (h) => h.member?.databaseBytes],
   database_used_bytes: ['The part of the database that holds data.', (h) => h.member?.usedBytes],
   database_quota_bytes: ['The size at which etcd takes no writes.', (h) => h.member?.quotaBytes],
@@ -53,19 +51,12 @@ export function addServerMetrics(
   factory: MetricFactory,
   read: () => ServerMetricSource | undefined,
 ): void {
-  const add = <T>(gauges: Gauges<T>, source: () => T | null | undefined): void => {
-    for (const [name, [help, valueOf]] of Object.entries(gauges)) {
-      factory.computedGauge(`muster_server_${name}`, help, () => {
-        const found = source();
-        return found == null ? null : (valueOf(found) ?? null);
-      });
-    }
-  };
-  add(ofOwn, () => read()?.own);
-  add(ofVotes, () => {
+  const quorum = (): QuorumStatus | null | undefined => {
     const survey = read()?.survey;
     return survey && quorumStatusOf(survey);
-  });
+  };
+  factory.gaugeTable('muster_server', () => read()?.own, ofOwn);
+  factory.gaugeTable('muster_server', quorum, ofVotes);
   factory.computedGauges(
     'address',
     { name: 'muster_server_member_up', help: 'Whether the member of etcd there answers: 0 or 1.' },

@@ -30,12 +30,8 @@ export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal)
   let reported = '';
   while (!signal.aborted) {
     await catchUp().catch((err: unknown) => log.debug({ err }, 'a write has failed again'));
-    const before = found;
-    found = await Promise.all(
-      directories.map((path, i) =>
-        writeProblem(path, probeBytes[before[i] ? 'afterProblem' : 'usual']),
-      ),
-    );
+    const bytes = (i: number): number => probeBytes[found[i] ? 'afterProblem' : 'usual'];
+    found = await Promise.all(directories.map((path, i) => writeProblem(path, bytes(i))));
     const problem = found.filter((each) => each !== null).join('; ');
     if (problem !== reported) {
       if (problem === '') log.info({}, 'musterd can write to its directories again');
@@ -58,11 +54,8 @@ async function writeProblem(directory: string, bytes: number): Promise<string | 
     const freeInodes = files === 0 ? Infinity : ffree;
     if (bavail * bsize >= plentyBytes && freeInodes >= plentyInodes) return null;
     hasNoInodes = freeInodes === 0;
-    try {
-      await writeFile(path, Buffer.alloc(bytes), { mode: 0o600 });
-    } finally {
-      await rm(path, { force: true });
-    }
+    const remove = (): Promise<void> => rm(path, { force: true });
+    await writeFile(path, Buffer.alloc(bytes), { mode: 0o600 }).finally(remove);
     return null;
   } catch (error) {
     if (hasNoInodes) return `cannot write ${directory}: no inodes left`;

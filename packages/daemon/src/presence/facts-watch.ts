@@ -54,11 +54,9 @@ export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal
   while (!signal.aborted) {
     await clock.sleep(running.machine.address === null ? searchEveryMs : checkEveryMs, signal);
     if (signal.aborted) return;
-    try {
-      await publishChanges(options);
-    } catch (err) {
-      log.debug({ err }, 'cannot read the address of this machine now');
-    }
+    await publishChanges(options).catch((err: unknown) =>
+      log.debug({ err }, 'cannot read the address of this machine now'),
+    );
   }
 }
 
@@ -70,20 +68,12 @@ export function addressUnlessLost(
   return configured === lostAddress ? null : configured;
 }
 
-async function publishChanges({
-  running,
-  log,
-  urlAt,
-  publish,
-  podman: readPodman,
-  haproxy: readHaproxy,
-  sources = system,
-}: FactsWatchOptions): Promise<void> {
-  const podman = await readPodman?.();
-  const haproxy = await readHaproxy?.();
-  const found = await sources.address(
-    addressUnlessLost(running.config.machine.address, running.machine),
-  );
+async function publishChanges(options: FactsWatchOptions): Promise<void> {
+  const { running, log, urlAt, publish, sources = system } = options;
+  const podman = await options.podman?.();
+  const haproxy = await options.haproxy?.();
+  const configured = addressUnlessLost(running.config.machine.address, running.machine);
+  const found = await sources.address(configured);
   // There must be no `await` between here and the assignment below, because a reload may replace
   // `machine`.
   const { machine } = running;
@@ -91,14 +81,10 @@ async function publishChanges({
   // A machine without a default route can still be reached in its own network.
   const isKept = found === null && before !== null && sources.hasAddress(before);
   const address = isKept ? before : found;
-  const name = sources.hostname();
+  const facts = { address, hostname: sources.hostname(), podman, haproxy };
   const hasSamePrograms = podman === machine.podman && haproxy === machine.haproxy;
-  if (address === before && name === machine.hostname && hasSamePrograms) return;
-  const changed = { ...machine, address, hostname: name, podman, haproxy, apiUrl: urlAt(address) };
-  running.machine = changed;
-  log.info(
-    { address, hostname: name, podman, haproxy },
-    'this machine has another address, name, podman or HAProxy',
-  );
-  await publish(changed);
+  if (address === before && facts.hostname === machine.hostname && hasSamePrograms) return;
+  running.machine = { ...machine, ...facts, apiUrl: urlAt(address) };
+  log.info(facts, 'this machine has another address, name, podman or HAProxy');
+  await publish(running.machine);
 }

@@ -95,6 +95,7 @@ function merge(running: Config, next: Config): Config {
   const enabled = running.agent.enabled && next.agent.enabled;
   // The default of `machine.hosts` depends on `agent.manager`, which needs a restart.
   const { hosts } = manager === next.agent.manager ? next.machine : running.machine;
+  const listen = next.api.listen.map((each) => keepInDirectory(each, runtime, next.runtime));
   return {
     ...next,
     dev,
@@ -102,21 +103,16 @@ function merge(running: Config, next: Config): Config {
     machine: { ...next.machine, hosts, ttlSeconds: running.machine.ttlSeconds },
     agent: { ...next.agent, enabled, manager },
     scheduler,
-    api: { ...next.api, listen: next.api.listen.map(keepInDirectory(runtime, next.runtime)) },
+    api: { ...next.api, listen },
     state,
     runtime,
   };
 }
 
 /** A change of `runtime` needs a restart, so this maps sockets in the new directory to the old. */
-function keepInDirectory(
-  runtime: string,
-  nextRuntime: string,
-): (address: ListenAddress) => ListenAddress {
-  return (address) => {
-    if (address.type !== 'unix') return address;
-    const inside = relative(nextRuntime, address.path);
-    if (inside.startsWith('..') || isAbsolute(inside)) return address;
-    return { type: 'unix', path: join(runtime, inside) };
-  };
+function keepInDirectory(address: ListenAddress, old: string, next: string): ListenAddress {
+  if (address.type !== 'unix') return address;
+  const inside = relative(next, address.path);
+  if (inside.startsWith('..') || isAbsolute(inside)) return address;
+  return { type: 'unix', path: join(old, inside) };
 }

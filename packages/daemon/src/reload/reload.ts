@@ -52,19 +52,13 @@ export async function reloadConfig(options: ReloadOptions): Promise<void> {
       throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
     }
     const { config, changed, waiting } = planReload(running.config, next);
-    const address = await sources.address(
-      addressUnlessLost(config.machine.address, running.machine),
-    );
+    const configured = addressUnlessLost(config.machine.address, running.machine);
+    const address = await sources.address(configured);
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);
     running.config = config;
-    running.machine = {
-      ...running.machine,
-      address,
-      apiUrl,
-      metadata: config.machine.metadata,
-      capacity,
-    };
+    const { metadata } = config.machine;
+    running.machine = { ...running.machine, address, apiUrl, metadata, capacity };
     targets.apply(config);
     await targets.publish(running.machine);
     for (const key of waiting) {

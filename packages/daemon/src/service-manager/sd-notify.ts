@@ -32,14 +32,10 @@ export interface SdNotifier {
  * 1.3 ms of them in this process. Without root the unit needs `NotifyAccess=all`, because systemd
  * sees systemd-notify as the sender. If a message cannot be sent, this is only logged.
  */
-export function createSdNotifier(options: {
-  readonly env: Environment;
-  readonly log: Log;
-}): SdNotifier {
-  const { env, log } = options;
+export function createSdNotifier({ env, log }: { env: Environment; log: Log }): SdNotifier {
   const isNotified = Boolean(env['NOTIFY_SOCKET']);
   const watchdogMs = isNotified ? watchdogIntervalMs(env, process.pid) : null;
-  let timer: NodeJS.Timeout | null = null;
+  let timer: NodeJS.Timeout | undefined;
   let isPinging = false;
 
   const send = async (...messages: string[]): Promise<void> => {
@@ -71,9 +67,7 @@ export function createSdNotifier(options: {
     status: (text) => send(oneLine(text)),
     stopping: () => send('STOPPING=1', 'STATUS=Stopping'),
     extendTimeout: (ms, status) => send(`EXTEND_TIMEOUT_USEC=${ms * 1000}`, oneLine(status)),
-    close: () => {
-      if (timer !== null) clearInterval(timer);
-    },
+    close: () => clearInterval(timer),
   };
 }
 

@@ -20,7 +20,7 @@ import {
 import type { ValueFormat } from './config-values.ts';
 
 /** Describes one configuration key. `Value` is the type of its value in `Config`. */
-interface KeySpec<Value> {
+export interface KeySpec<Value> {
   /** The shape of the value: `text` is a scalar, `list` a sequence, and `map` name-value pairs. */
   readonly kind: 'text' | 'list' | 'map';
   /** What a correct value looks like; completes the sentence "expected …". */

@@ -69,23 +69,21 @@ export function readEnvironmentSettings(env: Environment): RawSettings {
  * @param path - the file's name in messages
  */
 export function readYamlSettings(path: string, text: string): RawSettings {
+  const failure = (...problems: string[]): RawSettings => ({ settings: new Map(), problems });
   const excess = yamlLimitProblem(yaml, text, maxWords);
-  if (excess !== null) return { settings: new Map(), problems: [`${path}: ${excess}`] };
+  if (excess !== null) return failure(`${path}: ${excess}`);
   const lines = new LineCounter();
   const document = parseDocument(text, { schema: 'failsafe', lineCounter: lines });
   const lineAt = (offset: number): string => `${path}:${lines.linePos(offset).line}`;
   if (document.errors.length > 0) {
     const blank = findWrongBlank(text);
-    if (blank !== null) {
-      const problem = `${path}:${blank.line}: not valid YAML: ${blank.reason}`;
-      return { settings: new Map(), problems: [problem] };
-    }
+    if (blank !== null) return failure(`${path}:${blank.line}: not valid YAML: ${blank.reason}`);
     const problems = document.errors.map((error) => {
       const [reason = ''] = error.message.split('\n');
       const what = reason.replace(/ at line \d+, column \d+:?$/, '');
       return `${lineAt(error.pos[0])}: not valid YAML: ${what}`;
     });
-    return { settings: new Map(), problems };
+    return failure(...problems);
   }
   const walk = new YamlWalk(document, lineAt);
   if (document.contents !== null) walk.section('', document.contents, `${path}:1`);
@@ -158,10 +156,7 @@ class YamlWalk implements RawSettings {
     const value = this.#resolve(node);
     if (isEmpty(value)) return;
     const items = this.#items(configKeys[key].kind, value);
-    if (items !== null) {
-      this.settings.set(key, { where, items });
-      return;
-    }
+    if (items !== null) return void this.settings.set(key, { where, items });
     const { kind, expected } = configKeys[key];
     const shape = { text: '', list: 'a list of ', map: 'a map of ' }[kind];
     this.problems.push(`${where}: ${key} is ${describe(value)}; expected ${shape}${expected}`);

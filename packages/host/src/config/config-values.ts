@@ -121,9 +121,7 @@ export const etcdEndpointFormat: ValueFormat<string> = {
   expected: 'addresses of the form http://HOST:PORT, https://HOST:PORT or unix:/PATH',
   parse: (text) => {
     if (text.startsWith('unix:')) return isSocketPath(text.slice('unix:'.length)) ? text : null;
-    const match = /^(https?:\/\/)(.+):(\d{1,5})\/?$/.exec(text);
-    if (match === null) return null;
-    const [, scheme = '', host = '', port = ''] = match;
+    const [, scheme, host = '', port] = /^(https?:\/\/)(.+):(\d{1,5})\/?$/.exec(text) ?? [];
     return isHost(host) && isPort(Number(port)) ? `${scheme}${host}:${Number(port)}` : null;
   },
 };
@@ -135,13 +133,9 @@ export const listenAddressFormat: ValueFormat<ListenAddress> = {
       const path = text.slice('unix:'.length);
       return isSocketPath(path) ? { type: 'unix', path } : null;
     }
-    const match = /^tcp:(.+):(\d{1,5})$/.exec(text);
-    if (match === null) return null;
-    const [, host = '', digits = ''] = match;
-    const port = Number(digits);
-    return isHost(host) && isPort(port)
-      ? { type: 'tcp', host: host.replace(/^\[(.*)\]$/, '$1'), port }
-      : null;
+    const [, host = '', port] = /^tcp:(.+):(\d{1,5})$/.exec(text) ?? [];
+    if (!isHost(host) || !isPort(Number(port))) return null;
+    return { type: 'tcp', host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) };
   },
 };
 
@@ -150,10 +144,8 @@ export const metadataEntryFormat: ValueFormat<readonly [name: string, value: str
     'NAME=VALUE with a name of letters, digits, _ . - and a value that is not empty and has no control characters',
   parse: (text) => {
     // \p{C} covers every character that an environment file cannot contain.
-    const match = /^([A-Za-z0-9_.-]+)=([^\p{C}]+)$/u.exec(text);
-    if (match === null) return null;
-    const [, name = '', value = ''] = match;
-    return [name, value];
+    const [, name, value = ''] = /^([A-Za-z0-9_.-]+)=([^\p{C}]+)$/u.exec(text) ?? [];
+    return name === undefined ? null : [name, value];
   },
 };
 

@@ -100,13 +100,11 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
   try {
     return decodeConfig(path, await readFileWithSizeLimit(path));
-  } catch (error) {
-    if (error instanceof ConfigError) throw error;
-    const code = errorCode(error);
+  } catch (cause) {
+    if (cause instanceof ConfigError) throw cause;
+    const code = errorCode(cause);
     if (code === 'ENOENT' && !required) return null;
-    throw new ConfigError([`cannot read the configuration file ${path} (${code})`], {
-      cause: error,
-    });
+    throw new ConfigError([`cannot read the configuration file ${path} (${code})`], { cause });
   }
 }
 
@@ -145,11 +143,8 @@ async function unreadableFiles(config: Config): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const [key, path] of files) {
     if (path === undefined || path === '') continue;
-    try {
-      await readFileWithSizeLimit(path);
-    } catch (error) {
-      problems.push(`${key} names ${path}, which cannot be read (${errorCode(error)})`);
-    }
+    const code = await readFileWithSizeLimit(path).then(() => null, errorCode);
+    if (code !== null) problems.push(`${key} names ${path}, which cannot be read (${code})`);
   }
   return problems;
 }

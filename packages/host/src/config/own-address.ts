@@ -19,10 +19,8 @@ export function sourceAddressFor(other: string): Promise<string | null> {
 }
 
 /** Returns the address to listen on, or null if the machine does not currently have it. */
-export async function currentListenAddress({
-  address,
-  servers,
-}: Membership): Promise<string | null> {
+export async function currentListenAddress(membership: Membership): Promise<string | null> {
+  const { address, servers } = membership;
   if (address !== null) return (await isOwnAddress(address)) ? address : null;
   const found = await Promise.all(servers.map(sourceAddressFor));
   return found.find((own) => own !== null) ?? null;

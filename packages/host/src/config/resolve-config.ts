@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { findConfigContradictions } from './config-contradictions.ts';
 import { configKeys } from './config-keys.ts';
-import type { ConfigKey, ConfigValues } from './config-keys.ts';
+import type { ConfigKey, ConfigValues, KeySpec } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
 import { readEnvironmentSettings, readYamlSettings } from './config-sources.ts';
 import type { Environment, RawSetting, RawSettings } from './config-sources.ts';
@@ -35,7 +35,7 @@ export function resolveConfig(input: ConfigInput): {
   /** Further problems that apply only if `musterctl init` or `join` has set up the machine. */
   readonly conflicts: readonly string[];
 } {
-  const { flags, env, home } = input;
+  const { flags, env } = input;
   const file = input.file === null ? empty : readYamlSettings(input.file.path, input.file.text);
   const environment = readEnvironmentSettings(env);
   const settings = new Map([
@@ -45,7 +45,7 @@ export function resolveConfig(input: ConfigInput): {
     ...(flags.dev ? devSettings : []),
   ]);
   const reader = new Reader(settings, [...file.problems, ...environment.problems]);
-  const config = readConfig(reader, { env, home, dev: flags.dev });
+  const config = readConfig(reader, input);
   reader.problems.push(...findConfigContradictions(config, settings));
   return { config, problems: reader.problems, conflicts: membershipConflicts(settings) };
 }
@@ -65,12 +65,7 @@ const devSettings: readonly [ConfigKey, RawSetting][] = (
   ['etcd.endpoints', 'etcd.tls.ca', 'etcd.tls.cert', 'etcd.tls.key'] as const
 ).map((key) => [key, { where: '--dev', items: [] }]);
 
-type KeySpecs = {
-  readonly [Key in ConfigKey]: {
-    readonly default: string | null;
-    readonly read: (texts: readonly string[], refuse: (text: string) => void) => ConfigValues[Key];
-  };
-};
+type KeySpecs = { readonly [Key in ConfigKey]: KeySpec<ConfigValues[Key]> };
 
 /** Reads the value of each key. A wrong value is reported, and the default takes its place. */
 class Reader {
@@ -92,9 +87,8 @@ class Reader {
     const setting = this.#settings.get(key);
     const texts = setting?.items ?? (spec.default === null ? [] : [spec.default]);
     return spec.read(texts, (text) => {
-      const { kind, expected } = configKeys[key];
-      const what = `${key} ${kind === 'text' ? 'is' : 'has'} ${JSON.stringify(text)}`;
-      this.problems.push(`${setting?.where}: ${what}; expected ${expected}`);
+      const what = `${key} ${spec.kind === 'text' ? 'is' : 'has'} ${JSON.stringify(text)}`;
+      this.problems.push(`${setting?.where}: ${what}; expected ${spec.expected}`);
     });
   }
 
@@ -105,17 +99,14 @@ class Reader {
   }
 }
 
-function readConfig(
-  reader: Reader,
-  context: { readonly env: Environment; readonly home: string; readonly dev: boolean },
-): Config {
+function readConfig(reader: Reader, input: ConfigInput): Config {
+  const { dev } = input.flags;
   const manager = reader.get('agent.manager');
-  const defaults = defaultDirectories(manager, context);
+  const defaults = defaultDirectories(manager, input);
   const runtime = readRuntime(reader, defaults.runtime);
-  const hosts =
-    reader.get('machine.hosts') ?? (manager === 'user' || context.dev ? 'off' : '/etc/hosts');
+  const hosts = reader.get('machine.hosts') ?? (manager === 'user' || dev ? 'off' : '/etc/hosts');
   return {
-    dev: context.dev,
+    dev,
     etcd: {
       endpoints: reader.get('etcd.endpoints'),
       prefix: reader.get('etcd.prefix'),
@@ -153,7 +144,7 @@ function readConfig(
 
 function defaultDirectories(
   manager: 'system' | 'user',
-  { env, home }: { readonly env: Environment; readonly home: string },
+  { env, home }: ConfigInput,
 ): { readonly state: string; readonly runtime: string | null } {
   if (manager === 'system') return { state: '/var/lib/muster', runtime: '/run/muster' };
   const runtime = env['XDG_RUNTIME_DIR'];

@@ -8,15 +8,14 @@ import type { Config } from '../config/config-model.ts';
  * Returns the resources of this machine, and how much of them is reserved for other things than
  * units. Values that cannot be determined are omitted.
  */
-export async function readCapacity({
-  machine,
-  state,
-}: Pick<Config, 'machine' | 'state'>): Promise<Capacity> {
+export async function readCapacity(config: Pick<Config, 'machine' | 'state'>): Promise<Capacity> {
+  const { machine, state } = config;
   const [diskBytes, cpuList] = await Promise.all([
     readDiskBytes(state),
     readFileIfPresent('/sys/devices/system/cpu/online'),
   ]);
   const memoryBytes = totalmem();
+  const defaultMemory = Math.min(1024 ** 3, Math.floor(memoryBytes / 10));
   const { milliCpus, memory, disk } = machine.reserve;
   return {
     cpus: cpus().length,
@@ -26,7 +25,7 @@ export async function readCapacity({
     ...(cpuList === null ? {} : { cpuList: cpuList.trim() }),
     reserved: {
       cpus: milliCpus / 1000,
-      memoryBytes: memory === null ? defaultMemory(memoryBytes) : amountOf(memory, memoryBytes),
+      memoryBytes: memory === null ? defaultMemory : amountOf(memory, memoryBytes),
       diskBytes: diskBytes === null ? 0 : amountOf(disk, diskBytes),
     },
   };
@@ -34,16 +33,8 @@ export async function readCapacity({
 
 /** Returns null if the file system does not report its size. */
 async function readDiskBytes(directory: string): Promise<number | null> {
-  try {
-    const { blocks, bsize } = await statfs(directory);
-    return blocks > 0 ? blocks * bsize : null;
-  } catch {
-    return null;
-  }
-}
-
-function defaultMemory(all: number): number {
-  return Math.min(1024 ** 3, Math.floor(all / 10));
+  const stats = await statfs(directory).catch(() => null);
+  return stats !== null && stats.blocks > 0 ? stats.blocks * stats.bsize : null;
 }
 
 /** Converts an absolute or relative amount to a number, which is capped at the total `all`. */

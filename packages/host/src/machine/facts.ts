@@ -50,10 +50,8 @@ export async function readMachineAddress(configured: string | null): Promise<str
 async function readMachineId(): Promise<string> {
   const path = '/etc/machine-id';
   const text = await readFileIfPresent(path);
-  if (text === null) {
-    throw new FactsError(`${path} does not exist; systemd-machine-id-setup makes one`);
-  }
-  return parseMachineId(text, path);
+  if (text !== null) return parseMachineId(text, path);
+  throw new FactsError(`${path} does not exist; systemd-machine-id-setup makes one`);
 }
 
 /** @throws {FactsError} if the text is not valid according to machine-id(5) */

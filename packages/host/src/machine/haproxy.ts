@@ -42,6 +42,5 @@ async function findProgram(
 
 async function askVersion(path: string): Promise<string | undefined> {
   const { stdout } = await runProgram([path, '-v'], { env: {}, timeoutMs: 5_000 });
-  const match = /^HA-?Proxy version (\d{1,4}(?:\.\d{1,4}){1,2})/.exec(stdout);
-  return match?.[1];
+  return /^HA-?Proxy version (\d{1,4}(?:\.\d{1,4}){1,2})/.exec(stdout)?.[1];
 }

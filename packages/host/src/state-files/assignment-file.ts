@@ -10,7 +10,7 @@ import type {
   StoreIdentityStore,
 } from '@muster/core';
 import { isDiskFullError } from './disk-full.ts';
-import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 /**
  * The machine and cluster that the stored assignments belong to. After a move to another cluster,
@@ -65,30 +65,26 @@ export class AssignmentFile implements AssignmentStore {
     const { directory, home } = options;
     this.#options = options;
     this.#home = { ...home, endpoints: home.endpoints.toSorted() };
-    this.#file = new StateFile(join(directory, 'assignments.json'), (value) =>
-      isSealed(value) ? value : null,
-    );
+    const path = join(directory, 'assignments.json');
+    this.#file = new StateFile(path, (value) => (isSealed(value) ? value : null));
   }
 
   async load(): Promise<CachedAssignments | null> {
     const { knownStore, log } = this.#options;
-    const content = await this.#read();
-    if (content === null) return null;
+    const sealed = await this.#file.loadOr((err) => {
+      log.warn({ err }, 'the stored assignments are ignored');
+      return null;
+    });
+    if (sealed === null) return null;
     const known = await knownStore.load();
-    const { cluster, home, assignments, files, acceptedAt } = content;
+    const { cluster, home, assignments, files, acceptedAt } = sealed.content;
     if (cluster !== known?.clusterId || !isDeepStrictEqual(home, this.#home)) {
-      const path = this.#file.path;
-      log.info(
-        { path, cluster, home },
-        'the stored assignments belong to another cluster and are ignored',
-      );
+      const fields = { path: this.#file.path, cluster, home };
+      log.info(fields, 'the stored assignments belong to another cluster and are ignored');
       return null;
     }
-    return {
-      assignments,
-      files: new Map(Object.entries(files)),
-      ...(acceptedAt === undefined ? {} : { acceptedAt }),
-    };
+    const accepted = acceptedAt === undefined ? {} : { acceptedAt };
+    return { assignments, files: new Map(Object.entries(files)), ...accepted };
   }
 
   async save({ assignments, files, acceptedAt }: CachedAssignments): Promise<void> {
@@ -109,16 +105,6 @@ export class AssignmentFile implements AssignmentStore {
       // Remove the stale file, or a boot without etcd would start units that were stopped since.
       if (isDiskFullError(error)) await rm(this.#file.path, { force: true });
       throw error;
-    }
-  }
-
-  async #read(): Promise<Content | null> {
-    try {
-      return (await this.#file.load())?.content ?? null;
-    } catch (err) {
-      if (!(err instanceof StateFileDamagedError)) throw err;
-      this.#options.log.warn({ err }, 'the stored assignments are ignored');
-      return null;
     }
   }
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
 import type { AutoPortStore } from '@muster/core/routes';
-import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, number>>;
 
@@ -11,20 +11,17 @@ export class AutoPortsFile implements AutoPortStore {
   readonly #log: Pick<Log, 'warn'>;
 
   constructor(stateDirectory: string, log: Pick<Log, 'warn'>) {
-    this.#file = new StateFile(join(stateDirectory, 'ports.json'), (value) =>
-      isContent(value) ? value : null,
-    );
+    const path = join(stateDirectory, 'ports.json');
+    this.#file = new StateFile(path, (value) => (isContent(value) ? value : null));
     this.#log = log;
   }
 
   async load(): Promise<ReadonlyMap<string, number>> {
-    try {
-      return new Map(Object.entries((await this.#file.load()) ?? {}));
-    } catch (err) {
-      if (!(err instanceof StateFileDamagedError)) throw err;
+    const ports = await this.#file.loadOr((err) => {
       this.#log.warn({ err }, 'the saved ports of units are ignored');
-      return new Map();
-    }
+      return null;
+    });
+    return new Map(Object.entries(ports ?? {}));
   }
 
   save(ports: ReadonlyMap<string, number>): Promise<void> {

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 /**
  * Records in the runtime directory that another machine with the same machine-id is alive. Without
@@ -25,13 +25,11 @@ export class DuplicateMachineFile {
    *   runtime directory can only be from this boot.
    */
   async load(bootId: string): Promise<string | null> {
-    try {
-      return (await this.#file.load())?.bootId ?? null;
-    } catch (err) {
-      if (!(err instanceof StateFileDamagedError)) throw err;
+    const record = await this.#file.loadOr((err) => {
       this.#log.warn({ err }, 'this machine was refused by its cluster in this boot');
-      return bootId;
-    }
+      return { bootId };
+    });
+    return record?.bootId ?? null;
   }
 
   /**
@@ -46,10 +44,8 @@ export class DuplicateMachineFile {
 
   /** Never rejects. */
   async save(bootId: string): Promise<void> {
-    try {
-      await this.#file.save({ bootId });
-    } catch (err) {
+    await this.#file.save({ bootId }).catch((err: unknown) => {
       this.#log.error({ err }, 'could not record that this machine was refused');
-    }
+    });
   }
 }

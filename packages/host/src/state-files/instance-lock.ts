@@ -28,12 +28,10 @@ export interface InstanceLock {
 export async function acquireInstanceLock(directory: string): Promise<InstanceLock> {
   const path = join(directory, 'musterd.lock');
   const descriptor = openLockFile(path);
-  try {
-    await lock(descriptor, path);
-  } catch (error) {
+  await lock(descriptor, path).catch((error: unknown) => {
     closeSync(descriptor);
     throw error;
-  }
+  });
   notePid(descriptor);
   return { release: () => closeSync(descriptor) };
 }
@@ -60,13 +58,12 @@ function openLockFile(path: string): number {
 
 async function lock(descriptor: number, path: string): Promise<void> {
   const options = { sharedFd: descriptor, timeoutMs: 600_000 };
-  const { status, ...flock } = await runProgram(['flock', '--nonblock', '3'], options);
+  const flock = await runProgram(['flock', '--nonblock', '3'], options);
+  const { status, errorCode: code, errorText } = flock;
   if (status === 0) return;
-  if (flock.errorCode !== null)
-    throw new InstanceLockError(
-      `cannot run flock (${flock.errorCode}), which is part of util-linux`,
-    );
-  if (status !== 1) throw new InstanceLockError(`cannot lock ${path}: ${flock.errorText.trim()}`);
+  if (code !== null)
+    throw new InstanceLockError(`cannot run flock (${code}), which is part of util-linux`);
+  if (status !== 1) throw new InstanceLockError(`cannot lock ${path}: ${errorText.trim()}`);
   const holder = readFileSync(path, 'utf8').trim();
   const who = holder === '' ? 'another musterd' : `another musterd (pid ${holder})`;
   throw new AlreadyRunningError(`${who} is running and has locked ${path}`);

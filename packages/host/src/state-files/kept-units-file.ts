@@ -11,9 +11,8 @@ export class KeptUnitsFile implements KeptFileStore {
   readonly #file: StateFile<Content>;
 
   constructor(stateDirectory: string) {
-    this.#file = new StateFile(join(stateDirectory, 'kept.json'), (value) =>
-      isContent(value) ? value : null,
-    );
+    const path = join(stateDirectory, 'kept.json');
+    this.#file = new StateFile(path, (value) => (isContent(value) ? value : null));
   }
 
   /** @throws {StateFileDamagedError} */

@@ -47,6 +47,14 @@ export class StateFile<T> {
     return record;
   }
 
+  /** Like `load`, but returns the result of `ifDamaged` if the file is damaged. */
+  loadOr(ifDamaged: (error: StateFileDamagedError) => T | null): Promise<T | null> {
+    return this.load().catch((error: unknown) => {
+      if (error instanceof StateFileDamagedError) return ifDamaged(error);
+      throw error;
+    });
+  }
+
   /** Replaces the record atomically, or in place if the disk is full. Calls are serialized. */
   save(record: T): Promise<void> {
     return this.#writes.run(() => this.#write(`${JSON.stringify(record)}\n`));

@@ -21,17 +21,12 @@ export class StoreIdentityFile implements StoreIdentityStore {
    * @throws {StateFileDamagedError} if the record is damaged. Returning null would make musterd
    *   trust any etcd.
    */
-  async load(): Promise<StoreIdentityRecord | null> {
-    try {
-      return await this.#file.load();
-    } catch (error) {
-      if (!(error instanceof StateFileDamagedError)) throw error;
+  load(): Promise<StoreIdentityRecord | null> {
+    return this.#file.loadOr((cause) => {
       const why = 'it cannot be told whether the store is still the one this machine belongs to';
       const remedy = 'start musterd once with --accept-store to accept the store as it is now';
-      throw new StateFileDamagedError(error.path, `${error.problem}; ${why}; ${remedy}`, {
-        cause: error,
-      });
-    }
+      throw new StateFileDamagedError(cause.path, `${cause.problem}; ${why}; ${remedy}`, { cause });
+    });
   }
 
   async save(state: StoreIdentityRecord): Promise<void> {

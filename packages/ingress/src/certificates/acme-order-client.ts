@@ -48,9 +48,8 @@ export class AcmeOrderClient {
     this.#nonceUrl = urls.nonce;
     this.#account = null;
     try {
-      this.#account = locationHeaderOf(
-        await this.ask(urls.account, { termsOfServiceAgreed: true }),
-      );
+      const account = await this.ask(urls.account, { termsOfServiceAgreed: true });
+      this.#account = locationHeaderOf(account);
     } catch (error) {
       if (!isAcmeProblem(error, 'externalAccountRequired')) throw error;
       throw new AcmeError(
@@ -67,11 +66,8 @@ export class AcmeOrderClient {
       const nonce = this.#nonce;
       if (nonce === null) throw new AcmeError('the CA has sent no nonce');
       this.#nonce = null;
-      const body = signAcmeRequest(
-        this.#options.accountKey,
-        { url, nonce, kid: this.#account },
-        content,
-      );
+      const header = { url, nonce, kid: this.#account };
+      const body = signAcmeRequest(this.#options.accountKey, header, content);
       try {
         return await this.#send('POST', url, body);
       } catch (error) {
@@ -133,12 +129,8 @@ export class AcmeOrderClient {
       const remedy = isUntrusted
         ? '; name its root certificate in NODE_EXTRA_CA_CERTS of musterd on each server'
         : '';
-      throw new AcmeError(
-        `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`,
-        {
-          isTransient: !isUntrusted && !signal.aborted,
-        },
-      );
+      const message = `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`;
+      throw new AcmeError(message, { isTransient: !isUntrusted && !signal.aborted });
     });
     const nonce = answer.headers['replay-nonce'];
     if (typeof nonce === 'string' && /^[\w-]+$/.test(nonce)) this.#nonce = nonce;
@@ -148,9 +140,8 @@ export class AcmeOrderClient {
 }
 
 function tooSlow(retryAfterMs?: number): AcmeError {
-  return new AcmeError(`the CA needs more than ${orderTimeoutMs / 1000} s for the order`, {
-    retryAfterMs,
-  });
+  const message = `the CA needs more than ${orderTimeoutMs / 1000} s for the order`;
+  return new AcmeError(message, { retryAfterMs });
 }
 
 export function isAcmeProblem(error: unknown, type: string): boolean {

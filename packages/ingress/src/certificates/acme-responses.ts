@@ -25,10 +25,7 @@ export function acmeErrorText(f: JsonFields): string | undefined {
 }
 
 /** Reads a problem document (RFC 8555, section 6.7). */
-function readProblem(f: JsonFields): {
-  readonly type: string | undefined;
-  readonly phrase: string;
-} {
+function readProblem(f: JsonFields): { type: string | undefined; phrase: string } {
   const type = f.optionalText('type')?.replace('urn:ietf:params:acme:error:', '');
   const own = [hasNonNullField(f, 'detail') && f.text('detail'), type && `(${type})`];
   if (type === 'userActionRequired' && hasNonNullField(f, 'instance'))

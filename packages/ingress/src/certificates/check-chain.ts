@@ -22,12 +22,8 @@ export function checkCertificateChain(
     throw refusal('a chain whose certificates have not signed each other');
   const [notBefore, notAfter] = [Math.max(0, Date.parse(leaf.validFrom)), Date.parse(leaf.validTo)];
   if (!(notBefore < notAfter)) throw refusal('a certificate that is never valid');
-  return {
-    pem: key + chain.map((each) => each.toString()).join(''),
-    hosts: [host],
-    notBefore,
-    notAfter,
-  };
+  const pem = key + chain.map((each) => each.toString()).join('');
+  return { pem, hosts: [host], notBefore, notAfter };
 }
 
 function certificatesIn(text: string): X509Certificate[] {

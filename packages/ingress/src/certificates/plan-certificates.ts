@@ -67,11 +67,8 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
     const source = certificateSourceOf(route, proxy.certificates);
     const served = servedFor(route.host)?.certificate;
     const issued = credentials.get(proxyCredentialPrefixes.issued + route.host);
-    return {
-      route,
-      source,
-      need: source === null ? null : renewalUrgencyOf({ served, issued }, source, now),
-    };
+    const need = source === null ? null : renewalUrgencyOf({ served, issued }, source, now);
+    return { route, source, need };
   });
 }
 

@@ -15,11 +15,9 @@ export function addTablesForRemovedPaths(
   tables: BackendTables,
   before: BackendTables,
   loaded: ProxyStructure,
-  {
-    routes,
-    addresses,
-  }: { routes: WatchedSnapshot<RouteHost>; addresses: WatchedSnapshot<Address> },
+  records: { routes: WatchedSnapshot<RouteHost>; addresses: WatchedSnapshot<Address> },
 ): BackendTables {
+  const { routes, addresses } = records;
   const inherited: Record<string, BackendTable> = {};
   for (const { host, paths } of loaded.hosts) {
     const wanted = routes.records.get(host)?.paths ?? [];

@@ -56,17 +56,13 @@ export function desiredProxyConfig(
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
 export function latestProxyRevision({ routes, credentials }: ProxySourceRecords): Revision {
   const own = [...credentials.records.values()].filter(({ name }) => isProxyCredential(name));
-  return [...routes.records.values(), ...own].reduce(
-    (max, each) => Math.max(max, each.modRevision),
-    0,
-  );
+  const records = [...routes.records.values(), ...own];
+  return records.reduce((max, each) => Math.max(max, each.modRevision), 0);
 }
 
 /** Returns the certificates and directives of a structure by their names. */
-export function proxyCredentialsIn({
-  hosts,
-  directives,
-}: DesiredProxyConfig): Map<string, ProxyCredential> {
+export function proxyCredentialsIn(config: DesiredProxyConfig): Map<string, ProxyCredential> {
+  const { hosts, directives } = config;
   const values = [...hosts.flatMap(({ certificate }) => certificate ?? []), ...directives];
   return new Map(values.map((value) => [value.name, value]));
 }

@@ -37,10 +37,8 @@ export function backendServerName({ ip, port }: Pick<BackendServer, 'ip' | 'port
 /** Returns the names of the servers that have to be enabled, each of them once. */
 export function enabledServerNames(table: BackendTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
-  return new Set([
-    ...table.servers.map(backendServerName),
-    ...(table.holds ? [dummyServerName] : []),
-  ]);
+  const names = new Set(table.servers.map(backendServerName));
+  return table.holds ? names.add(dummyServerName) : names;
 }
 
 /**
@@ -56,12 +54,8 @@ export function planBackendTables(
   const found = new Map<string, BackendServer[]>();
   const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
   for (const [key, copies] of backendsByRoute(records.values())) {
-    const servers = activeBackends(copies).map(({ unit, machine, ip, port }) => ({
-      unit,
-      machine,
-      ip,
-      port,
-    }));
+    const active = activeBackends(copies);
+    const servers = active.map(({ unit, machine, ip, port }) => ({ unit, machine, ip, port }));
     found.set(backendNameOf(key), servers);
     if (servers.length === 0)
       awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
@@ -75,11 +69,8 @@ export function planBackendTables(
   for (const [backend, servers] of found) {
     const hasGivenUp = before[backend]?.holds === false || overdue.has(backend);
     servers.sort((a, b) => (addressKey(a) < addressKey(b) ? -1 : 1));
-    tables[backend] = {
-      servers,
-      holds: servers.length > 0 || !hasGivenUp,
-      ...awaited.get(backend),
-    };
+    const holds = servers.length > 0 || !hasGivenUp;
+    tables[backend] = { servers, holds, ...awaited.get(backend) };
   }
   return tables;
 }

@@ -125,11 +125,8 @@ export class BackendController {
     if (typeof records === 'string') return this.#tables;
     const now = this.#parts.clock.monotonic();
     const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= backendWaitMs);
-    const planned = planBackendTables(
-      records.addresses,
-      this.#tables,
-      new Set(overdue.map(([backend]) => backend)),
-    );
+    const overdueNames = new Set(overdue.map(([backend]) => backend));
+    const planned = planBackendTables(records.addresses, this.#tables, overdueNames);
     const { structure, trial } = this.#state.stored;
     const tables = addTablesForRemovedPaths(planned, this.#tables, structure, records);
     if (trial === null) return tables;
@@ -172,9 +169,8 @@ export class BackendController {
   #commandsFor(running: HaproxyRuntimeState): HaproxyCommand[] {
     const commands = commandsToSyncServers(this.#tables, running);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
-    return isLeaving === running.isLeaving
-      ? commands
-      : [...commands, { type: isLeaving ? 'leave' : 'stay' }];
+    if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
+    return commands;
   }
 
   /** Stops reporting servers that are in no table and had no connection in two polls in a row. */

@@ -76,11 +76,8 @@ export async function buildValidProxyConfig(
       !refused.some(({ credential }) => credential === name),
   );
   const isPartial = stored.structure.isPartial && deferred.length > 0;
-  const structure = {
-    ...buildProxyStructure(wanted, stored.structure, admission.values),
-    isPartial,
-  };
-  return { structure, refused, deferred, problem };
+  const structure = buildProxyStructure(wanted, stored.structure, admission.values);
+  return { structure: { ...structure, isPartial }, refused, deferred, problem };
 }
 
 async function admit(

@@ -22,10 +22,8 @@ export async function remoteAddressesOfUser(user: number): Promise<ReadonlySet<s
 
 /** Returns the addresses on which other users listen. */
 export async function listenersOfOtherUsers(user: number): Promise<Endpoint[]> {
-  const others = (await readSockets()).filter(
-    ({ uid, isListening }) => uid !== user && isListening,
-  );
-  return others.map(({ local }) => endpointOf(local));
+  const listeners = (await readSockets()).filter(({ isListening }) => isListening);
+  return listeners.filter(({ uid }) => uid !== user).map(({ local }) => endpointOf(local));
 }
 
 async function readSockets(): Promise<TcpSocket[]> {

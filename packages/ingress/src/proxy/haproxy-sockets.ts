@@ -28,11 +28,8 @@ export async function sendHaproxyCommands(
   commands: readonly HaproxyCommand[],
 ): Promise<void> {
   for (let at = 0; at < commands.length; at += commandsPerLine) {
-    const line = commands
-      .slice(at, at + commandsPerLine)
-      .map(formatHaproxyCommand)
-      .join(';');
-    await ask(join(runtime, 'admin.sock'), line);
+    const batch = commands.slice(at, at + commandsPerLine);
+    await ask(join(runtime, 'admin.sock'), batch.map(formatHaproxyCommand).join(';'));
   }
 }
 

@@ -87,7 +87,7 @@ export class ReloadController {
     const wanted = desiredProxyConfig(records, state.stored.structure, clock.now());
     const request = { wanted, runs, directives: this.#allowedDirectives(runs) };
     const choice = await this.#choose(request, signal);
-    const { structure, refused, deferred, problem } = choice;
+    const { structure, deferred, problem } = choice;
     // Start over if HAProxy has started with the old file while the new one was being checked.
     if (runs === null && (await host.inspect()) !== null) return waitingMs;
     const needsReload = runs !== null && runs !== proxyConfigHash(structure);
@@ -97,7 +97,7 @@ export class ReloadController {
     }
     const newest = Math.max(latestProxyRevision(records), state.stored.revision);
     const revision = Math.min(newest, ...deferred.map((value) => value.revision - 1));
-    await this.#commit({ structure, refused }, revision);
+    await this.#commit(choice, revision);
     this.#finishedRound = round;
     state.setProblem('structure', problem);
     if (deferred.length === 0) this.#isCautious = false;
@@ -112,11 +112,9 @@ export class ReloadController {
       runs = (await this.#parts.host.inspect())?.hash ?? null;
       return runs;
     } finally {
+      const isLoaded = trial !== null && runs === proxyConfigHash(trial);
       if (trial !== null)
-        await this.#state.save({
-          trial: null,
-          structure: runs === proxyConfigHash(trial) ? trial : structure,
-        });
+        await this.#state.save({ trial: null, structure: isLoaded ? trial : structure });
     }
   }
 
@@ -210,10 +208,7 @@ export class ReloadController {
     });
   }
 
-  async #commit(
-    { structure, refused }: Pick<ValidProxyConfig, 'structure' | 'refused'>,
-    revision: Revision,
-  ): Promise<void> {
+  async #commit({ structure, refused }: ValidProxyConfig, revision: Revision): Promise<void> {
     const { host, log } = this.#parts;
     const before = this.#state.stored;
     await this.#state.save({ structure, trial: null, refused, revision });

@@ -70,11 +70,8 @@ export class HourlyBackups {
       const [newest] = await listBackups(state);
       if (this.#last?.fingerprint !== fingerprint || this.#last.name !== newest?.name) {
         await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
-        const name = await saveBackup(
-          state,
-          packBackupWithoutTrees(this.#parts, origin, signal),
-          savedAt,
-        );
+        const chunks = packBackupWithoutTrees(this.#parts, origin, signal);
+        const name = await saveBackup(state, chunks, savedAt);
         this.#last = { name, fingerprint };
         log.info({ file: name }, 'saved a backup');
       }
@@ -90,9 +87,6 @@ export class HourlyBackups {
 async function assertDiskSpace(directory: string, databaseBytes: number): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const lack = await missingDiskBytes(directory, databaseBytes);
-  if (lack > 0) {
-    throw new Error(
-      `the disk of ${directory} has too little room: free ${formatBytes(lack)} there`,
-    );
-  }
+  if (lack === 0) return;
+  throw new Error(`the disk of ${directory} has too little room: free ${formatBytes(lack)} there`);
 }

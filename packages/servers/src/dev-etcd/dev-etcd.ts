@@ -76,10 +76,7 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
 
 async function untilHealthy(child: EtcdChild, directory: string, clock: Clock): Promise<void> {
   const ended = new AbortController();
-  const exit = child.exit.then((how) => {
-    ended.abort();
-    return how;
-  });
+  const exit = child.exit.finally(() => ended.abort());
   const deadline = clock.monotonic() + startTimeoutMs;
   while (!ended.signal.aborted) {
     if (await isEtcdHealthy(directory)) return;

@@ -41,10 +41,8 @@ async function end(orphan: ProcessIdentity, clock: Clock): Promise<void> {
     } catch (error) {
       if (errorCode(error) !== 'ESRCH') throw error;
     }
-    while (await isProcessRunning(orphan)) {
-      if (clock.monotonic() > deadline) break;
+    while ((await isProcessRunning(orphan)) && clock.monotonic() <= deadline)
       await clock.sleep(20, never);
-    }
   }
 }
 
@@ -83,6 +81,5 @@ export async function identifyProcess(pid: number): Promise<ProcessIdentity | nu
 }
 
 export async function isProcessRunning(process: ProcessIdentity): Promise<boolean> {
-  const found = await identifyProcess(process.pid);
-  return found !== null && found.startTicks === process.startTicks;
+  return (await identifyProcess(process.pid))?.startTicks === process.startTicks;
 }

@@ -18,30 +18,17 @@ interface OwnServer {
 /** Measures this server's etcd member, free disk space and certificate expiry. Never rejects. */
 export async function measureHealth(own: OwnServer): Promise<MeasuredHealth> {
   const { machine, address, state } = own;
-  const [member, freeBytes, certificateExpiresAt] = await Promise.all([
+  const [member, disk, certificateExpiresAt] = await Promise.all([
     measureMember(own).catch(() => null),
-    statfs(state).then(
-      ({ bavail, bsize }) => bavail * bsize,
-      () => null,
-    ),
+    statfs(state).catch(() => null),
     firstExpiry(state).catch(() => null),
   ]);
-  return {
-    machine,
-    hostname: hostname(),
-    address,
-    version,
-    member,
-    freeBytes,
-    certificateExpiresAt,
-  };
+  const identity = { machine, hostname: hostname(), address, version };
+  return { ...identity, member, freeBytes: disk && disk.bavail * disk.bsize, certificateExpiresAt };
 }
 
-async function measureMember({
-  address,
-  state,
-  maintenance,
-}: OwnServer): Promise<EtcdMemberHealth> {
+async function measureMember(own: OwnServer): Promise<EtcdMemberHealth> {
+  const { address, state, maintenance } = own;
   const status = await maintenance.status(serviceUrl(address, 'etcd'));
   const { isLearner, databaseBytes, usedBytes } = status;
   const quotaBytes = await new LocalEtcd(state).runningQuotaBytes();

@@ -16,11 +16,13 @@ export interface DirectServerRequests {
   fetchEtcdVersion(address: string): Promise<string | null>;
 }
 
+interface SurveyAdmin {
+  readonly survey: Pick<EtcdAdmin['survey'], 'ask'>;
+  readonly roster: Pick<EtcdAdmin['roster'], 'read' | 'lastRead'>;
+}
+
 export interface ServerSurveySources {
-  readonly admin: {
-    readonly survey: Pick<EtcdAdmin['survey'], 'ask'>;
-    readonly roster: Pick<EtcdAdmin['roster'], 'read' | 'lastRead'>;
-  };
+  readonly admin: SurveyAdmin;
   /** The addresses of the voters, as this machine has stored them. */
   readonly knownVoters: () => readonly string[];
   readonly own: () => ServerHealth | null;
@@ -31,10 +33,8 @@ export interface ServerSurveySources {
 type Member = Omit<SurveyedMember, 'id'> & Pick<SurveyedEtcdMember, 'id'>;
 
 /** Lists the members of an etcd that the operator runs. @throws {StoreUnavailableError} */
-export async function surveyExternalEtcd({
-  survey,
-}: ServerSurveySources['admin']): Promise<ServerSurvey> {
-  const members = await survey.ask();
+export async function surveyExternalEtcd(admin: SurveyAdmin): Promise<ServerSurvey> {
+  const members = await admin.survey.ask();
   if (members.length === 0) {
     throw new StoreUnavailableError(
       'no member of etcd answers; check that most of them run and reach each other',
@@ -70,15 +70,8 @@ export async function surveyManagedServers(sources: ServerSurveySources): Promis
 
 function unlistedVoter(host: string): Member {
   const silent = { answers: false, hasLeader: false, version: null, databaseBytes: null };
-  return {
-    ...silent,
-    id: null,
-    name: '',
-    host,
-    isLearner: false,
-    hasStarted: true,
-    hasQuotaAlarm: false,
-  };
+  const voter = { isLearner: false, hasStarted: true, hasQuotaAlarm: false };
+  return { ...silent, ...voter, id: null, name: '', host };
 }
 
 /** Probes the peer port of unresponsive members, because without a quorum etcd serves no client. */

@@ -1,8 +1,8 @@
 import { messageOf } from '@muster/core';
-import type { Clock, ClusterView, Log, Revision } from '@muster/core';
+import type { Revision } from '@muster/core';
 import { isDatabaseFull, etcdPauseWarning } from '@muster/core/recovery';
-import type { EtcdAdmin, MemberStatus } from '@muster/registry';
-import type { LocalEtcdMember } from './local-member.ts';
+import type { MemberStatus } from '@muster/registry';
+import type { MaintenanceTurnOptions } from './turns.ts';
 
 /** The minimum interval between disarming the alarm twice, or two useless defragmentations. */
 const repeatMs = 10 * 60_000;
@@ -10,15 +10,11 @@ const repeatMs = 10 * 60_000;
 const remedy =
   'destroy units, or raise ETCD_QUOTA_BACKEND_BYTES in etcd.env and restart muster-etcd on one server at a time';
 
-export interface QuotaRecoveryOptions {
-  /** The client URL of this server's member. */
-  readonly endpoint: string;
-  readonly admin: EtcdAdmin;
-  readonly view: () => Promise<Pick<ClusterView, 'snapshot'>>;
-  readonly local: LocalEtcdMember;
+export interface QuotaRecoveryOptions extends Pick<
+  MaintenanceTurnOptions,
+  'endpoint' | 'admin' | 'view' | 'local' | 'clock' | 'log'
+> {
   readonly quotaBytes: () => Promise<number>;
-  readonly clock: Clock;
-  readonly log: Log;
   /** The longest that a member is expected to take for its defragmentation. */
   readonly defragmentTimeoutMs: number;
 }
@@ -46,22 +42,18 @@ export class QuotaAlarmRecovery {
   /** This server's last attempt to defragment each member, by member id. */
   readonly #tried = new Map<string, Attempt>();
   #disarmedAt = 0;
-  #blocker: string | null = null;
+  /** The reason why the last step was blocked, or null if it was not. */
+  why: string | null = null;
 
   constructor(options: QuotaRecoveryOptions) {
     this.#options = options;
-  }
-
-  /** The reason why the last step was blocked, or null if it was not. */
-  get why(): string | null {
-    return this.#blocker;
   }
 
   /** Forgets the state of the recovery. Call it whenever etcd has no quota alarm. */
   reset(): void {
     this.#since.clear();
     this.#tried.clear();
-    this.#blocker = null;
+    this.why = null;
   }
 
   /**
@@ -71,8 +63,8 @@ export class QuotaAlarmRecovery {
    */
   async relieve(isConfirmed: boolean, signal: AbortSignal): Promise<string | null> {
     const why = await this.#step(isConfirmed, signal);
-    if (why !== null && why !== this.#blocker) this.#options.log.warn({ why }, 'etcd is full');
-    this.#blocker = why;
+    if (why !== null && why !== this.why) this.#options.log.warn({ why }, 'etcd is full');
+    this.why = why;
     return why;
   }
 

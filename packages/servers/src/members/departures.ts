@@ -1,15 +1,11 @@
 import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
-import type { Clock, Log } from '@muster/core';
-import type { DepartureStep, EtcdAdmin, Registry, Roster } from '@muster/registry';
+import type { DepartureStep, Roster } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
+import type { MemberContext } from './member-context.ts';
 
-interface DepartureParts {
-  readonly admin: EtcdAdmin;
-  readonly registry: Registry;
+interface DepartureParts extends MemberContext {
   /** The servers run etcd, and muster manages its users. */
   readonly isManaged: boolean;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly signal: AbortSignal;
 }
 

@@ -87,11 +87,9 @@ export class LocalEtcd {
   /** Writes `etcd.env`. Existing data, for example that of `musterd --dev`, is kept. */
   async configure(setup: EtcdMemberConfig): Promise<void> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    const variables = Object.entries(
-      etcdVariables(this.#state, setup, await installedEtcdVersion()),
-    );
-    const text = variables.map(([name, value]) => `ETCD_${name}=${value}\n`).join('');
-    await writeFileAtomically(this.#environment, text, 0o600);
+    const variables = etcdVariables(this.#state, setup, await installedEtcdVersion());
+    const lines = Object.entries(variables).map(([name, value]) => `ETCD_${name}=${value}\n`);
+    await writeFileAtomically(this.#environment, lines.join(''), 0o600);
   }
 
   async start(): Promise<void> {

@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, Log } from '@muster/core';
 import { serverInMaintenance } from '@muster/core/recovery';
-import type { Membership } from '@muster/host';
-import type { EtcdAdmin, Registry, Roster, Server } from '@muster/registry';
+import type { Roster, Server } from '@muster/registry';
+import type { MemberContext } from './member-context.ts';
 import {
   blockedWriteTimeoutMs,
   readStalledPeerStreams,
@@ -11,12 +10,7 @@ import {
 import { findEtcdMember, planMemberChange, resetStaleReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
-export interface MemberReconcilerOptions {
-  readonly membership: Membership;
-  readonly admin: EtcdAdmin;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface MemberReconcilerOptions extends Omit<MemberContext, 'state'> {
   readonly isLeading: () => boolean;
 }
 

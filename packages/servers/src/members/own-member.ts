@@ -32,14 +32,8 @@ export async function reconcileOwnEtcdMember(
     if (token !== member.id) {
       const peers = members.filter((other) => other !== member).map(({ peerUrl }) => peerUrl);
       await etcd.setAside();
-      const quota = quotaOf(roster);
-      await etcd.configure({
-        name: machine,
-        address: own.address,
-        peers,
-        token: member.id,
-        ...quota,
-      });
+      const config = { name: machine, address: own.address, peers, token: member.id };
+      await etcd.configure({ ...config, ...quotaOf(roster) });
       log.info({ peers }, 'this server is a new member of etcd, and copies the data');
     }
     await etcd.start();

@@ -38,11 +38,9 @@ export function planMemberChange(
   const servers = currentServers(roster, members);
   if (JSON.stringify(servers) !== JSON.stringify(roster.servers))
     return { type: 'publish', servers };
-  const change = (type: 'promote' | 'remove', { id, peerUrl }: RaftMember): MemberStep => ({
-    type,
-    id,
-    peerUrl,
-  });
+  const change = (type: 'promote' | 'remove', member: RaftMember): MemberStep => {
+    return { type, id: member.id, peerUrl: member.peerUrl };
+  };
   const voters = members.filter(({ isLearner }) => !isLearner);
   const learner = members.find(({ isLearner }) => isLearner);
   const unwanted = members.filter((member) => isUnwanted(member, roster));

@@ -119,10 +119,7 @@ export class ServerListController {
     if (!isLeading()) return false;
     await processLeaveRequests({ ...this.#options, isManaged, signal }, roster);
     if (isManaged) await this.#workerRoles.update();
-    return (
-      isMember &&
-      areMembersRight &&
-      [...roster.departures.values()].every((step) => step === 'stop')
-    );
+    const isNoneWaiting = [...roster.departures.values()].every((step) => step === 'stop');
+    return isMember && areMembersRight && isNoneWaiting;
   }
 }

@@ -26,9 +26,8 @@ export async function readStalledPeerStreams(): Promise<StalledStreams> {
 export function parseStalledPeerStreams(table: string): StalledStreams {
   const established = /^ *\d+: \w+:(\w+) (\S+) 01 (\w+):\w+ \S+ (\w+) /gm;
   const streams = new Map<string, number>();
-  for (const [, port = '', remote = '', queued = '', retransmits = ''] of table.matchAll(
-    established,
-  ))
+  const rows = table.matchAll(established);
+  for (const [, port = '', remote = '', queued = '', retransmits = ''] of rows)
     if (parseInt(port, 16) === ports.peers && parseInt(retransmits, 16) > 0)
       streams.set(remote, parseInt(queued, 16));
   return streams;
@@ -43,10 +42,7 @@ export function parseStalledPeerStreams(table: string): StalledStreams {
  * during the removal of the member.
  */
 export async function untilNoWriteIsBlocked(
-  {
-    read,
-    write,
-  }: { readonly read: () => Promise<StalledStreams>; readonly write: () => Promise<void> },
+  { read, write }: { read: () => Promise<StalledStreams>; write: () => Promise<void> },
   clock: Pick<Clock, 'monotonic' | 'sleep'>,
   signal: AbortSignal,
 ): Promise<void> {

@@ -10,6 +10,7 @@ import { restoreNoticeOutcomes } from '@muster/core/recovery';
 import type { RestoreNoticeOutcome, SignedRestoreNotice, StoreReport } from '@muster/core/recovery';
 import { readHealth } from '@muster/registry';
 import { anyMachineDnsName, serverUrl } from '@muster/trust';
+import { readMachineAddresses } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
@@ -126,9 +127,7 @@ function readReport(f: JsonFields, callee: Callee, ca: string): MachineStoreRepo
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));
   const notice = signed && verifyRestoreNotice(signed, ca);
-  const machines = f
-    .objects('machines')
-    .map((m) => ({ id: m.text('id'), address: m.text('address') }));
+  const machines = readMachineAddresses(f);
   const isServer = callee.role === 'server';
   return {
     ...callee,

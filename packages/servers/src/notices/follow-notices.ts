@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Mutex } from '@muster/core';
-import type { Log, StoreIdentityRecord } from '@muster/core';
+import type { StoreIdentityRecord } from '@muster/core';
 import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery';
 import type {
   RestoreNoticeRecipient,
@@ -8,18 +8,16 @@ import type {
   StoreState,
 } from '@muster/core/recovery';
 import { readMembership, writeMembership } from '@muster/host';
-import type { Membership, StoreIdentityFile } from '@muster/host';
+import type { StoreIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
+import type { MemberContext } from '../members/member-context.ts';
 import { storeIdentityAfterRestore } from './accept-restored-store.ts';
 import { restoreNoticeFile, stepDownMarkerFile, steppedDownMessage } from './notice-files.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 
-interface FollowOptions {
-  readonly state: string;
-  readonly membership: Membership;
+interface FollowOptions extends MemberContext {
   readonly knownStore: Pick<StoreIdentityFile, 'handOver'>;
   readonly known: () => Promise<StoreIdentityRecord | null>;
-  readonly log: Log;
   /** Makes this musterd use other servers of the same store. */
   readonly useServers: (servers: readonly string[]) => Promise<void>;
   /** Ends this musterd, so that the next one uses the restored store. */

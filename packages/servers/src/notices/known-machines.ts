@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isMachineRole, parseRecord } from '@muster/core';
-import type { Identity, Machine } from '@muster/core';
+import type { Identity, JsonFields, Machine } from '@muster/core';
 import { certificateHostOfUrl, StateFile } from '@muster/host';
 
 export interface MachineAddress {
@@ -33,6 +33,10 @@ export function lastKnownAddresses(
     .filter(({ address }) => isIP(address) !== 0);
 }
 
+export function readMachineAddresses(f: JsonFields): MachineAddress[] {
+  return f.objects('machines').map((m) => ({ id: m.text('id'), address: m.text('address') }));
+}
+
 /** The file `machines.json`, which lists the machines that a server polls when etcd is down. */
 export class MachineAddressFile {
   readonly #file: StateFile<{ readonly machines: readonly MachineAddress[] }>;
@@ -40,12 +44,8 @@ export class MachineAddressFile {
 
   constructor(state: string) {
     this.#file = new StateFile(join(state, 'machines.json'), (value) => {
-      const parsed = parseRecord(JSON.stringify(value), (f) => ({
-        machines: f
-          .objects('machines')
-          .map((m) => ({ id: m.text('id'), address: m.text('address') })),
-      }));
-      return parsed.type === 'parsed' ? parsed.record : null;
+      const parsed = parseRecord(JSON.stringify(value), readMachineAddresses);
+      return parsed.type === 'parsed' ? { machines: parsed.record } : null;
     });
   }
 

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
-import { isJsonObject, StateFile, StateFileDamagedError, tlsPaths } from '@muster/host';
+import { isJsonObject, StateFile, tlsPaths } from '@muster/host';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */
@@ -18,10 +18,7 @@ class NoticeFile {
 
   /** Returns null if the file is missing or damaged, or if its notice is from another cluster. */
   async load(): Promise<VerifiedNotice | null> {
-    const signed = await this.#file.load().catch((error: unknown) => {
-      if (error instanceof StateFileDamagedError) return null;
-      throw error;
-    });
+    const signed = await this.#file.loadOr(() => null);
     return signed && verifyNoticeWithLocalCa(this.#state, signed);
   }
 

@@ -1,6 +1,6 @@
 import type { LocalStore } from '@muster/api';
 import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
-import type { Clock, IdentityView, Log } from '@muster/core';
+import type { IdentityView } from '@muster/core';
 import type {
   EtcdLogPosition,
   RestoreNoticeOutcome,
@@ -9,12 +9,12 @@ import type {
   StoreState,
 } from '@muster/core/recovery';
 import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
-import type { Membership, StoreIdentityFile } from '@muster/host';
+import type { StoreIdentityFile } from '@muster/host';
 import { hostOfEndpoint } from '@muster/registry';
-import type { EtcdAdmin, Registry } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
 import type { MachineAdmission } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
+import type { MemberContext } from '../members/member-context.ts';
 import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
 import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
@@ -23,18 +23,12 @@ import { RestoreNoticeSender } from './notice-sender.ts';
 import { NoticeRoundRunner } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';
 
-export interface RestoreNoticeOptions {
-  readonly state: string;
+export interface RestoreNoticeOptions extends MemberContext {
   readonly runtime: string;
   readonly bootId: string;
-  readonly membership: Membership;
   readonly knownStore: StoreIdentityFile;
-  readonly registry: Registry;
-  readonly admin: EtcdAdmin;
   readonly admission: MachineAdmission;
   readonly health: LocalServerHealth;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly restart: () => void;
 }
 
@@ -286,10 +280,8 @@ export class RestoreNoticeService implements LocalStore {
   async #memberData(): Promise<EtcdLogPosition | null> {
     const { admin, membership, clock } = this.#options;
     if (!this.#isServer || membership.address === null) return null;
-    const request = admin.maintenance
-      .status(serviceUrl(membership.address, 'etcd'))
-      .catch(() => null);
-    const status = await withTimeout(request, statusTimeoutMs, clock);
+    const request = admin.maintenance.status(serviceUrl(membership.address, 'etcd'));
+    const status = await withTimeout(request, statusTimeoutMs, clock).catch(() => null);
     if (status === null) return null;
     return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };
   }

@@ -1,9 +1,8 @@
-import type { Clock, IdentityView, Machine } from '@muster/core';
+import type { IdentityView, Machine } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import type { RestoreNotice, Restore, StrayMachine } from '@muster/core/recovery';
 import { readApiTls, tlsPaths } from '@muster/host';
-import type { Membership } from '@muster/host';
-import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { MemberContext } from '../members/member-context.ts';
 import { etcdEndpointAddresses } from '../members/plan-members.ts';
 import { fetchStoreReport, sendRestoreNotice } from './ask-machines.ts';
 import { lastKnownAddresses } from './known-machines.ts';
@@ -12,12 +11,7 @@ import type { VerifiedNotice } from './notice-files.ts';
 import type { RestoreNoticeSender } from './notice-sender.ts';
 import { signRestoreNotice } from './signed-notice.ts';
 
-interface RoundOptions {
-  readonly state: string;
-  readonly membership: Membership;
-  readonly registry: Registry;
-  readonly admin: EtcdAdmin;
-  readonly clock: Clock;
+interface RoundOptions extends MemberContext {
   readonly machines: MachineAddressFile;
   readonly sender: RestoreNoticeSender;
   readonly isLeading: () => boolean;
@@ -68,11 +62,8 @@ export class NoticeRoundRunner {
     const absent = hasNews ? all.filter((each) => !isBack(each)).map((each) => each.address) : [];
     const back = new Set([...notice.servers.filter(() => !isLeading), membership.address ?? '']);
     if (isLeading) for (const { address } of known.filter(isBack)) back.add(address);
-    const options = {
-      tls: await readApiTls(tlsPaths(state, 'api')),
-      limitMs: callTimeoutMs,
-      signal,
-    };
+    const tls = await readApiTls(tlsPaths(state, 'api'));
+    const options = { tls, limitMs: callTimeoutMs, signal };
     const isUrgent = await sender.run(
       { notice, absent: isLeading ? absent : null, back, holders: view.holders() },
       {

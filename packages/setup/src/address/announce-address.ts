@@ -29,21 +29,16 @@ export async function announceNewAddress(
   step('telling the other machines');
   const { registry, notices } = connection;
   const holders = await registry.access.holders();
-  const known = lastKnownAddresses(
-    holders,
-    await notices.machines(),
-    await new MachineAddressFile(state).load(),
-  );
+  const present = await notices.machines();
+  const known = lastKnownAddresses(holders, present, await new MachineAddressFile(state).load());
   const untold = new Set(known.filter(({ id }) => id !== facts.id).map((each) => each.address));
   const options = { tls: await readApiTls(tlsPaths(state, 'api')), limitMs: 4000 };
   const began = clock.monotonic();
   for (let due = [...untold]; due.length > 0 && clock.monotonic() - began < timeoutMs;) {
     // This write raises the revision, so that each notice is newer than the one before.
     await notices.announce();
-    const { signed } = await createRestoreNotice(
-      { registry, admin: connection, clock },
-      await notices.grounds(),
-    );
+    const grounds = await notices.grounds();
+    const { signed } = await createRestoreNotice({ registry, admin: connection, clock }, grounds);
     const again: string[] = [];
     await forEachLimited(due, maxConcurrentCalls, async (machine) => {
       if ((await sendRestoreNotice(machine, signed, options)) === null) return;

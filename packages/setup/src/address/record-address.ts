@@ -89,9 +89,7 @@ export async function reissueCertificates(
     throw new SetupError('the certificates of this machine have just changed; run this again');
   }
   const publicKey = publicKeyOf(await readFile(tlsPaths(config.state, 'api').key, 'utf8'));
-  const issued = await issueCertificates(await readAuthorities(access), holder, {
-    publicKey,
-    validAt: clock.now(),
-  });
+  const authorities = await readAuthorities(access);
+  const issued = await issueCertificates(authorities, holder, { publicKey, validAt: clock.now() });
   await saveCertificates(config.state, { ...issued, servers: [] });
 }

@@ -124,9 +124,8 @@ async function check(setup: Setup, move: Move): Promise<void> {
   }
   const hasEtcd = ownEtcdAddress(membership) !== null;
   const isMoved = (await new LocalEtcd(config.state).address()) === to;
-  for (const port of hasEtcd && !isMoved
-    ? (['api', 'etcd', 'peers'] as const)
-    : (['api'] as const)) {
+  const etcdPorts = hasEtcd && !isMoved ? (['etcd', 'peers'] as const) : [];
+  for (const port of ['api', ...etcdPorts] as const) {
     const problem = to === from ? null : await checkPortIsFree(to, port);
     if (problem !== null) throw new SetupError(problem);
   }
@@ -150,11 +149,8 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
   // A server's etcd keeps running while its musterd is stopped.
   if (ownEtcdAddress(membership) !== null)
     asked.push(connection.maintenance.status(serviceUrl(from, 'etcd')));
-  const hasAnswered = Promise.any(asked).then(
-    () => true,
-    () => false,
-  );
-  return (await withTimeout(hasAnswered, 2000, realTimer)) === true;
+  const hasAnswered = Promise.any(asked).then(() => true);
+  return (await withTimeout(hasAnswered, 2000, realTimer).catch(() => false)) === true;
 }
 
 /**
@@ -162,16 +158,13 @@ async function hasOriginal(setup: Setup, { membership, from, connection }: Move)
  * to it, because they respond over the connections that it opens. So in each pair of members, one
  * address has to be right.
  */
-async function assertMajority(
-  setup: Setup,
-  { membership, from, to, connection }: Move,
-): Promise<void> {
+async function assertMajority(setup: Setup, move: Move): Promise<void> {
+  const { membership, from, to, connection } = move;
   const others = membership.servers.filter((each) => each !== from && each !== to);
   const isVoter = others.length < membership.servers.length;
   const statuses = others.map((each) => connection.maintenance.status(serviceUrl(each, 'etcd')));
-  const answering = (await Promise.allSettled(statuses)).filter(
-    ({ status }) => status === 'fulfilled',
-  );
+  const results = await Promise.allSettled(statuses);
+  const answering = results.filter(({ status }) => status === 'fulfilled');
   const votes = answering.length + (isVoter && new LocalEtcd(setup.config.state).hasData() ? 1 : 0);
   if (votes > (others.length + (isVoter ? 1 : 0)) / 2) return;
   throw new SetupError(

@@ -86,9 +86,7 @@ async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcom
   if (expiry !== null) throw new NeedsTokenError('the certificate of this machine has expired');
   if (membership.etcd !== null) throw new NeedsTokenError('this cluster was made with --etcd');
   const changed = await rejoin(setup, membership, request);
-  return changed === null
-    ? { membership, when: 'already' }
-    : { membership: changed, when: 'again' };
+  return { membership: changed ?? membership, when: changed === null ? 'already' : 'again' };
 }
 
 /** Joins with the token, unless the existing certificates of this machine are sufficient. */
@@ -204,9 +202,8 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
 
 async function addressTowardsAny(servers: readonly string[]): Promise<string> {
   for (const url of servers.map(urlOfAddress)) {
-    for (const { address } of await lookup(certificateHostOfUrl(url), { all: true }).catch(
-      () => [],
-    )) {
+    const found = await lookup(certificateHostOfUrl(url), { all: true }).catch(() => []);
+    for (const { address } of found) {
       const own = await sourceAddressFor(address);
       if (own !== null) return own;
     }

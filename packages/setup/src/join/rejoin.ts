@@ -128,19 +128,14 @@ async function findStore(
     'the cluster does not know this machine, which is newer than its backup or was revoked',
   );
   const tls = await readApiTls(tlsPaths(config.state, 'api'));
-  const { url } = await findServerAcceptingCertificate(addresses, {
-    tls,
-    owner: 'this machine',
-  }).catch((error: unknown) => {
+  const search = findServerAcceptingCertificate(addresses, { tls, owner: 'this machine' });
+  const { url } = await search.catch((error: unknown) => {
     throw error instanceof ApiError && error.status === 403 ? unknown : error;
   });
   // Use only the named server: after a restore, the other listed servers may have stale data.
   const { address: server } = await lookup(certificateHostOfUrl(url));
-  const connection = await connectToEtcd(
-    setup,
-    { ...former, servers: [server] },
-    { isByName: true },
-  );
+  const cluster = { ...former, servers: [server] };
+  const connection = await connectToEtcd(setup, cluster, { isByName: true });
   const roster = await connection.roster.read().catch((error: unknown) => {
     if (isPermissionDenied(error)) throw new NeedsTokenError('etcd does not let this machine in');
     throw new UnreachableError(

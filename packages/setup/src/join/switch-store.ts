@@ -1,11 +1,10 @@
-import { StoreUntrustedError } from '@muster/core';
 import { isSameRestore } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
-import { connectToEtcd } from '../setup/connection.ts';
+import { connectToEtcd, falseIfUntrusted } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { RejoinFacts } from './evaluate-rejoin.ts';
@@ -17,13 +16,7 @@ import type { RejoinFacts } from './evaluate-rejoin.ts';
 export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
   const known = await new StoreIdentityFile(setup.config.state).load();
   const { registry } = await connectToEtcd(setup, cluster, { known });
-  try {
-    await registry.access.holder(cluster.machine);
-    return true;
-  } catch (error) {
-    if (error instanceof StoreUntrustedError) return false;
-    throw error;
-  }
+  return registry.access.holder(cluster.machine).then(() => true, falseIfUntrusted);
 }
 
 /** Returns the state of the store that this machine has used so far. */

@@ -59,13 +59,9 @@ export async function printRestoreSummary(
     known: readonly MachineInBackup[];
   },
 ): Promise<void> {
-  const {
-    staged: { saved },
-    backup,
-    known,
-    survey: { reports },
-    verdict,
-  } = found;
+  const { staged, backup, known, survey, verdict } = found;
+  const { saved } = staged;
+  const { reports } = survey;
   const answering = known.filter(
     ({ role, address }) => role === 'server' && reports.has(address ?? ''),
   );
@@ -74,11 +70,10 @@ export async function printRestoreSummary(
     answering.length > 0
       ? `It has no majority. "musterctl recover" on ${formatHostnames(answering)} may keep newer data.`
       : `None of its ${wasServer ? 'other ' : ''}servers answers.`;
-  say(
-    `${backupHeadline(saved, backup, clock.now())} ${verdict.type === 'forced' ? forcedRestoreWarning : servers}`,
-  );
+  const situation = verdict.type === 'forced' ? forcedRestoreWarning : servers;
+  say(`${backupHeadline(saved, backup, clock.now())} ${situation}`);
   if (verdict.type === 'free')
-    for (const line of unusedDataWarning(config.state, found.survey)) say(line);
+    for (const line of unusedDataWarning(config.state, survey)) say(line);
   const ids = new Set(saved.holders.map(({ name }) => name));
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const newer = new Set(
@@ -89,10 +84,8 @@ export async function printRestoreSummary(
       `The backup does not know ${formatList([...newer])}. Join these machines again, with a new token.`,
     );
   }
-  const trees = [
-    ...backup.trees.map(({ digest }) => digest),
-    ...(await listStoredTrees(config.state)),
-  ];
+  const stored = await listStoredTrees(config.state);
+  const trees = [...backup.trees.map(({ digest }) => digest), ...stored];
   for (const line of missingTreesWarning(saved, trees)) say(line);
 }
 

@@ -20,12 +20,9 @@ export async function withOwnDatabaseCopy(
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
-  const bytes = Number.parseInt(
-    await runProgramOrThrow('du', '--summarize', '--block-size=1', data),
-    10,
-  );
+  const usage = await runProgramOrThrow('du', '--summarize', '--block-size=1', data);
   // Reserve room for the copy and for the restored data, which is no larger than the copy.
-  await assertDiskSpace(place, 2 * bytes);
+  await assertDiskSpace(place, 2 * Number.parseInt(usage, 10));
   const restartEtcd = await ensureEtcdRestart(config.runtime);
   try {
     step('stopping etcd');
@@ -47,10 +44,7 @@ export async function withOwnDatabaseCopy(
  * @returns a function that starts etcd now
  */
 async function ensureEtcdRestart(runtime: string): Promise<() => Promise<void>> {
-  const isRunning = await systemctl('is-active', etcdService).then(
-    () => true,
-    () => false,
-  );
+  const isRunning = (await systemctl('is-active', etcdService).catch(() => null)) !== null;
   if (!isRunning) return () => Promise.resolve();
   const unit = `muster-recover-${randomUUID()}.service`;
   const start = ['start', '--no-block', etcdService];
@@ -94,11 +88,8 @@ async function runUntilApplied(
     'listen-metrics-urls': `unix://${metricsSocket}`,
     'backend-batch-limit': 1,
   });
-  try {
-    await child.until(async () => (await appliedIndex(place)) >= index);
-  } finally {
-    await child.end('SIGKILL');
-  }
+  const isApplied = async (): Promise<boolean> => (await appliedIndex(place)) >= index;
+  await child.until(isApplied).finally(() => child.end('SIGKILL'));
 }
 
 async function appliedIndex({ directory }: RestoreWorkspace): Promise<number> {

@@ -25,17 +25,14 @@ export async function reportRestore(setup: Setup): Promise<void> {
   }
   const { prefix, address } = membership;
   await startMusterd(setup, membership);
-  const { saved, lockedOut } = await withEtcdAdmin(
-    { state, prefix, address },
-    async ({ store, users }) => {
-      const read = await new RestoredData(store, prefix).read();
-      const ids = new Set<string>();
-      for (const holder of read?.holders ?? [])
-        if (holder.role === 'worker' && !(await users.has(etcdUserOf(holder))))
-          ids.add(holder.name);
-      return { saved: read, lockedOut: ids };
-    },
-  );
+  const lockedOut = new Set<string>();
+  const saved = await withEtcdAdmin({ state, prefix, address }, async ({ store, users }) => {
+    const read = await new RestoredData(store, prefix).read();
+    for (const holder of read?.holders ?? [])
+      if (holder.role === 'worker' && !(await users.has(etcdUserOf(holder))))
+        lockedOut.add(holder.name);
+    return read;
+  });
   if (saved === null || saved.restore === null) {
     throw new SetupError('etcd does not have the restored data; see journalctl -u muster-etcd');
   }

@@ -78,13 +78,8 @@ async function fromBackup(
   const prefix = unpacked.manifest?.prefix ?? membership?.prefix ?? config.etcd.prefix;
   const snapshot = unpacked.snapshotPath;
   if (!request.isDryRun) {
-    return stageNewServer(setup, place, {
-      snapshot,
-      prefix,
-      server,
-      isForced,
-      backup: { ...unpacked, file },
-    });
+    const backup = { ...unpacked, file };
+    return stageNewServer(setup, place, { snapshot, prefix, server, isForced, backup });
   }
   step('opening the data');
   const now = clock.now();
@@ -118,11 +113,10 @@ async function fromOwnData(
     return evaluateRestoreOrThrow(survey, attempt, []);
   };
   const first = await evaluate();
-  if (first.verdict.type === 'done') return;
-  setup.say(
-    first.verdict.type === 'forced' ? forcedRestoreWarning : 'The cluster has no majority.',
-  );
-  if (first.verdict.type === 'free')
+  const { type } = first.verdict;
+  if (type === 'done') return;
+  setup.say(type === 'forced' ? forcedRestoreWarning : 'The cluster has no majority.');
+  if (type === 'free')
     for (const line of staleDataWarning(first.survey, server.address)) setup.say(line);
   await confirmRestore(setup, server, evaluate);
   await withOwnDatabaseCopy(setup, place, (snapshot) =>

@@ -100,21 +100,14 @@ async function markReady(
 ): Promise<void> {
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
-  await writeMembership(stagedStateDirectory(place), {
-    role: 'server',
-    machine,
-    address,
-    by: 'init',
-    ...cluster,
-  });
+  const own = { role: 'server', machine, address, by: 'init' } as const;
+  await writeMembership(stagedStateDirectory(place), { ...own, ...cluster });
   const stored = new Set(await listStoredTrees(state));
   const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
   // The store of trees may be on another disk than the work directory.
   const store = treeStoreDirectory(state);
-  await assertDiskSpace(
-    existsSync(store) ? { directory: store } : place,
-    lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
-  );
+  const bytes = lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+  await assertDiskSpace(existsSync(store) ? { directory: store } : place, bytes);
   const ownQuota = await new LocalEtcd(state).quotaBytes();
   const quotaBytes = quotaForDatabase(backup?.snapshotBytes ?? 0, ownQuota);
   step('marking the data as ready');

@@ -80,9 +80,5 @@ export async function withEtcdAdmin<T>(
 ): Promise<T> {
   const options = await readEtcdOptions({ prefix, servers: [address], etcd: null }, state);
   const admin = openEtcdAdmin({ ...options, prefix });
-  try {
-    return await use(admin);
-  } finally {
-    await admin.store.close();
-  }
+  return use(admin).finally(() => admin.store.close());
 }

@@ -28,9 +28,8 @@ export interface ServiceControl {
 
 /** Reads the marker file. Returns null if no switch to staged files is pending. */
 export function readPendingRestore(state: string): Promise<PendingRestore | null> {
-  return new StateFile(restoreMarkPath(state), (value) =>
-    isPendingRestore(value) ? value : null,
-  ).load();
+  const path = restoreMarkPath(state);
+  return new StateFile(path, (value) => (isPendingRestore(value) ? value : null)).load();
 }
 
 function isPendingRestore(value: unknown): value is PendingRestore {
@@ -50,16 +49,9 @@ export async function switchToStagedFiles(
   if (mark.unpacked !== null) {
     // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
     step('storing the files of units');
-    const store = openTreeStore({
-      directory: treeStoreDirectory(state),
-      reserveBytes: () => 0,
-      log,
-    });
-    try {
-      await restoreTrees(mark.unpacked, store);
-    } finally {
-      await store.close();
-    }
+    const directory = treeStoreDirectory(state);
+    const store = openTreeStore({ directory, reserveBytes: () => 0, log });
+    await restoreTrees(mark.unpacked, store).finally(() => store.close());
   }
   const staged = stagedStateDirectory({ directory: restoreWorkDirectory(state) });
   for (const name of await readdir(staged)) {

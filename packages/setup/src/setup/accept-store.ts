@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { wouldKeepAfterRestore } from '@muster/agent';
-import { StoreUntrustedError } from '@muster/core';
 import type { Assignment, StoreIdentityRecord, UnitCheckpoint } from '@muster/core';
 import type { AcceptStoreRequest } from '@muster/core/recovery';
 import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
@@ -8,6 +7,7 @@ import { peekAtStore, MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from 
 import type { Store, StorePeek } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
+import { falseIfUntrusted } from './connection.ts';
 import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -56,11 +56,9 @@ export async function acceptStore(
   step('starting musterd');
   await service('restart');
   const hint = 'see journalctl -u musterd, and run this command again';
-  await waitFor(setup, { what: 'musterd to use the store', hint }, () =>
-    localApiClient(setup)
-      .restore()
-      .then(() => true),
-  );
+  const client = localApiClient(setup);
+  const probe = (): Promise<boolean> => client.restore().then(() => true);
+  await waitFor(setup, { what: 'musterd to use the store', hint }, probe);
   say(
     'musterd trusts the store. Accept it on each machine; "musterctl accept" then lists the kept units.',
   );
@@ -68,11 +66,7 @@ export async function acceptStore(
 
 async function readStore(setup: Setup): Promise<StorePeek> {
   const store = await openStore(setup);
-  try {
-    return await peekAtStore(store, setup.config.etcd.prefix, setup.facts.id);
-  } finally {
-    await store.close();
-  }
+  return peekAtStore(store, setup.config.etcd.prefix, setup.facts.id).finally(() => store.close());
 }
 
 async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
@@ -95,11 +89,7 @@ async function checkStore(
   knownStore.known = known;
   const options = { prefix: config.etcd.prefix, machineId: facts.id, clock, log, knownStore };
   const registry = openRegistryOn(await openStore(setup), options);
-  try {
-    await registry.units.machine(facts.id);
-  } finally {
-    await registry.close();
-  }
+  await registry.units.machine(facts.id).finally(() => registry.close());
   const after = await knownStore.load();
   if (after === null) throw new SetupError('the store has changed: run this command again');
   return after;
@@ -162,10 +152,5 @@ function whyKept({ hash }: UnitCheckpoint, assignment: Assignment | undefined): 
 
 function noRecordIfDamaged(error: unknown): undefined {
   if (error instanceof StateFileDamagedError) return undefined;
-  throw error;
-}
-
-function falseIfUntrusted(error: unknown): false {
-  if (error instanceof StoreUntrustedError) return false;
   throw error;
 }

@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf, StoreUntrustedError } from '@muster/core';
 import type { StoreIdentityRecord } from '@muster/core';
 import type { EtcdLocation } from '@muster/host';
 import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
@@ -39,4 +39,10 @@ export async function connectToEtcd(
   const machineId = facts.id;
   const registry = openRegistryOn(admin.store, { prefix, machineId, clock, log, knownStore });
   return { ...admin, registry };
+}
+
+/** Turns the error of a store that fails the identity check into `false`, and rethrows others. */
+export function falseIfUntrusted(error: unknown): false {
+  if (error instanceof StoreUntrustedError) return false;
+  throw error;
 }

@@ -76,12 +76,8 @@ async function found(
   await saveCertificates(state, credentials);
 
   const cluster = { prefix: config.etcd.prefix, servers: [address], etcd };
-  const member = {
-    name: facts.id,
-    address,
-    peers: [],
-    token: fingerprintOf(authorities.etcd.cert),
-  };
+  const token = fingerprintOf(authorities.etcd.cert);
+  const member = { name: facts.id, address, peers: [], token };
   if (etcd === null) await startEtcd(setup, member);
   const connection = await connectToEtcd(setup, cluster);
   const { registry, roster } = connection;
@@ -107,13 +103,8 @@ async function found(
   }
   await stopMusterd(setup);
   await forgetOtherClusters(setup, clusterId);
-  const membership: Membership = {
-    role: 'server',
-    machine: facts.id,
-    address,
-    by: 'init',
-    ...cluster,
-  };
+  const own = { role: 'server', machine: facts.id, address, by: 'init' } as const;
+  const membership = { ...own, ...cluster };
   await writeMembership(state, membership);
   return membership;
 }
@@ -124,11 +115,8 @@ interface Founding {
 }
 
 function isFounding(value: unknown): value is Founding {
-  return (
-    isJsonObject(value) &&
-    typeof value['address'] === 'string' &&
-    isJsonObject(value['authorities'])
-  );
+  if (!isJsonObject(value)) return false;
+  return typeof value['address'] === 'string' && isJsonObject(value['authorities']);
 }
 
 async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {

@@ -120,10 +120,10 @@ async function signOff(
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; the units here are stopped`);
       });
-      const handed = Promise.all([
-        connection.registry.units.cluster(),
-        listStoredTrees(config.state),
-      ]).then(([view, onDisk]) => handOverTrees(setup, view, { limitMs, onDisk }));
+      const reads = [connection.registry.units.cluster(), listStoredTrees(config.state)] as const;
+      const handed = Promise.all(reads).then(([view, onDisk]) =>
+        handOverTrees(setup, view, { limitMs, onDisk }),
+      );
       await handed.catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; apply or start their units again to send them`);
@@ -279,12 +279,8 @@ async function evaluate(
     if (member === undefined || member.clientUrl === null) return [];
     return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
   });
-  const servers = (await Promise.all(seen)).flat();
-  return evaluateLeave(
-    machine,
-    servers,
-    others.map(({ hostname }) => hostname),
-  );
+  const otherNames = others.map(({ hostname }) => hostname);
+  return evaluateLeave(machine, (await Promise.all(seen)).flat(), otherNames);
 }
 
 async function untilReleased(

@@ -47,12 +47,10 @@ export async function stopMusterd({ step }: Setup): Promise<void> {
 /** Stops musterd for a change, and starts it again if that fails. */
 export async function withMusterdStopped<T>(setup: Setup, change: () => Promise<T>): Promise<T> {
   await stopMusterd(setup);
-  try {
-    return await change();
-  } catch (error) {
+  return change().catch(async (error: unknown) => {
     await systemctl('start', '--no-block', musterdService);
     throw error;
-  }
+  });
 }
 
 /** Starts musterd now and at each boot, and waits until the machine is present. */
@@ -62,11 +60,9 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
   // A system extension has no installation script that could create the groups.
   if (existsSync('/usr/lib/sysusers.d/muster.conf'))
     await runProgramOrThrow('systemd-sysusers', 'muster.conf');
-  const units =
-    role === 'server' && etcd === null ? [etcdService, musterdService] : [musterdService];
-  const warning = units.includes(etcdService)
-    ? untestedEtcdWarning(await installedEtcdVersion())
-    : null;
+  const hasEtcd = role === 'server' && etcd === null;
+  const units = hasEtcd ? [etcdService, musterdService] : [musterdService];
+  const warning = hasEtcd ? untestedEtcdWarning(await installedEtcdVersion()) : null;
   if (warning !== null) setup.note(`warning: ${warning}`);
   for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
   await systemctl('enable', ...units);
