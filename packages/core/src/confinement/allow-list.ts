@@ -142,10 +142,8 @@ function expandPath(path: string, { expand }: RuleContext): string {
 }
 
 function isOwnCredentialPath(path: string, context: RuleContext): boolean {
-  return isProjectOwnedName(
-    context.project,
-    pathBelow('/run/credstore', expandPath(path, context)) ?? '',
-  );
+  const name = pathBelow('/run/credstore', expandPath(path, context));
+  return name !== null && isProjectOwnedName(context.project, name);
 }
 
 const credential: Rule = (value, context) => {
@@ -179,11 +177,8 @@ const cpu = amount((v) => parseStrictMilliCpus(v) !== null, 'a whole percentage,
 const tasks = amount((v) => isPositiveIntegerUpTo(v, 4096), 'a number from 1 to 4096');
 const openFiles = amount((value) => {
   const [soft = '', hard = soft, ...rest] = value.split(':');
-  return (
-    rest.length === 0 &&
-    isPositiveIntegerUpTo(hard, 65_536) &&
-    isPositiveIntegerUpTo(soft, Number(hard))
-  );
+  if (rest.length > 0) return false;
+  return isPositiveIntegerUpTo(hard, 65_536) && isPositiveIntegerUpTo(soft, Number(hard));
 }, 'a number from 1 to 65536, or SOFT:HARD');
 
 /** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */

@@ -7,7 +7,6 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
  * Parses a size strictly. systemd ignores an amount that it cannot read, leaving the unit without a
  * limit, and reads a leading zero as octal. So only unambiguous spellings are accepted.
  */
-
 export function parseStrictBytes(text: string): number | null {
   const bytes = /^(?:0|[1-9]\d*)(?:(?:\.\d{1,3})?[KMGT])?$/.test(text) ? parseBytes(text) : null;
   return bytes !== null && bytes >= 1024 ** 2 ? bytes : null;

@@ -157,15 +157,13 @@ function foreignCredential(
 }
 
 function nameRefusals(name: string, project: string): RuleRefusal[] {
-  if (
-    !isConfinableProjectName(project) ||
-    !isProjectUnitName(project, `${projectPrefix(project)}a.service`)
-  ) {
+  const prefix = projectPrefix(project);
+  if (!isConfinableProjectName(project) || !isProjectUnitName(project, `${prefix}a.service`)) {
     const message = `a project named ${project} cannot be confined: choose a name that neither systemd nor muster uses, with single dashes between its words`;
     return [refusalForUnit(name, 'confined-name', message)];
   }
   if (isProjectUnitName(project, name)) return [];
-  const message = `the names of a confined project begin with ${projectPrefix(project)}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
+  const message = `the names of a confined project begin with ${prefix}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
   return [refusalForUnit(name, 'confined-name', message)];
 }
 

@@ -17,7 +17,7 @@ export function confinementMarkOption(project: string): UnitOption {
 
 /**
  * Returns the `Confined=` mark of a normalised text, or null. It scans without parsing, so that a
- * corrupt text still counts as confined. The mark is only a claim, which `checkMarkedText`
+ * corrupt text still counts as confined. The mark is only a claim, which `verifyConfinedText`
  * verifies.
  */
 export function readConfinedMark(text: string): ConfinementMark | null {

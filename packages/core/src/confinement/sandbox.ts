@@ -121,14 +121,13 @@ export function defaultLimitOptions(file: UnitFile): UnitOption[] {
 /** Recovers a project's limits from a confined text, dropping values that no limits allow. */
 export function readSandboxLimits(project: string, { options }: UnitFile): SandboxLimits {
   const values = (name: string) => options.filter((o) => o.name === name).map((o) => o.value);
-  const ports = values('SocketBindAllow')
-    .map((value) => {
-      const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(value) ?? [];
-      return { first: Number(first), last: Number(last) };
-    })
-    .filter(
-      ({ first, last }) => first <= last && spansCoverPorts([unprivilegedPorts], first, last),
-    );
+  const ports = values('SocketBindAllow').flatMap((value) => {
+    const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(value) ?? [];
+    const [first, last] = [Number(from), Number(to)];
+    return first <= last && spansCoverPorts([unprivilegedPorts], first, last)
+      ? { first, last }
+      : [];
+  });
   return { project, ports, denyAddresses: values('IPAddressDeny').filter(isValidDenyAddress) };
 }
 

@@ -33,15 +33,12 @@ export function mountPointsToAdd(
   entriesOf: (source: FileSource) => readonly ManifestEntry[],
 ): ManifestEntry[] {
   const { sources } = readFileSources(file);
-  return missingMountPoints(
-    mountLayoutOf(file, pathExpander(null)),
-    fileSourceName(source),
-    (place) => {
-      const lines = sources.filter((each) => fileSourceName(each) === place);
-      const chosen = lines.find((each) => each.architecture === source.architecture) ?? lines[0];
-      return indexEntriesByPath(entriesOf(chosen ?? source));
-    },
-  );
+  const layout = mountLayoutOf(file, pathExpander(null));
+  return missingMountPoints(layout, fileSourceName(source), (place) => {
+    const lines = sources.filter((each) => fileSourceName(each) === place);
+    const chosen = lines.find((each) => each.architecture === source.architecture) ?? lines[0];
+    return indexEntriesByPath(entriesOf(chosen ?? source));
+  });
 }
 
 export function indexEntriesByPath(entries: readonly ManifestEntry[]): TreeEntriesByPath {

@@ -117,6 +117,12 @@ export function serviceBooleanOption(file: UnitFile, option: string): boolean | 
   return parseSystemdBoolean(lastOption(file, 'Service', option));
 }
 
+/** Whether an option in `[Service]` is set to anything but false, such as `yes` or a mode. */
+export function isServiceOptionOn(file: UnitFile, option: string): boolean {
+  const value = lastOption(file, 'Service', option);
+  return value !== null && parseSystemdBoolean(value) !== false;
+}
+
 function nearest<T extends UnitMount>(mounts: readonly T[], path: string): T | null {
   const above = mounts.filter(({ target }) => pathBelow(target, path) !== null);
   return above.sort((a, b) => b.target.length - a.target.length)[0] ?? null;
@@ -134,10 +140,7 @@ function serviceMounts(file: UnitFile, expand: ExpandPath): UnitMount[] {
         return { line, target: expand(path), what, from: expand(from) };
       }),
     );
-  const hasPrivateTmp = ['PrivateTmp', 'DynamicUser'].some(
-    (option) =>
-      lastOption(file, 'Service', option) !== null && serviceBooleanOption(file, option) !== false,
-  );
+  const hasPrivateTmp = ['PrivateTmp', 'DynamicUser'].some((each) => isServiceOptionOn(file, each));
   return [
     ...['BindPaths', 'BindReadOnlyPaths'].flatMap((option) =>
       read(option, ([from = '', to]) => [[to || from, likelyKind(from), from]]),

@@ -99,8 +99,9 @@ function readLine(line: string, index: number): FileSource | string {
   const options = readOptions(list === undefined ? [] : list.split(','));
   if (typeof options === 'string') return options;
   const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
-  const problem =
-    (isUrl ? urlProblem(source, options) : pathProblem(source)) ?? destinationProblem(destination);
+  if (!isUrl && source.includes('%'))
+    return 'has a specifier in its source; only the destination may';
+  const problem = (isUrl ? urlProblem(source, options) : null) ?? destinationProblem(destination);
   return problem ?? { index, option: 'Files', source, isUrl, destination, ...options };
 }
 
@@ -134,10 +135,6 @@ function urlProblem(source: string, { sha256 }: Options): string | null {
     return 'has a login in its URL, which every reader could see: put that into ~/.netrc';
   }
   return sha256 === null ? 'needs the checksum of the URL: add :sha256=HEX' : null;
-}
-
-function pathProblem(source: string): string | null {
-  return source.includes('%') ? 'has a specifier in its source; only the destination may' : null;
 }
 
 function destinationProblem(destination: string): string | null {

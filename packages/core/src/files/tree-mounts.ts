@@ -4,7 +4,7 @@ import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
-import { serviceBooleanOption } from './mounts.ts';
+import { isServiceOptionOn } from './mounts.ts';
 import type { MountLayout, TreePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
@@ -102,14 +102,11 @@ function destinationsOf(
 
 function containerLines(layout: MountLayout, placement: MountContext, hasImage: boolean): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
-  return [
-    ...destinationsOf(layout, placement).map(({ from, to }): Line => [
-      'Volume',
-      `${from}:${to}:${flags}`,
-    ]),
-    // The image is in no registry, so podman must not pull it, whatever `Pull=` says.
-    ...(hasImage ? [['PodmanArgs', '--pull=never'] as const] : []),
-  ];
+  const destinations = destinationsOf(layout, placement);
+  const lines = destinations.map(({ from, to }): Line => ['Volume', `${from}:${to}:${flags}`]);
+  // The image is in no registry, so podman must not pull it, whatever `Pull=` says.
+  if (hasImage) lines.push(['PodmanArgs', '--pull=never']);
+  return lines;
 }
 
 function serviceLines(file: UnitFile, layout: MountLayout, placement: MountContext): Line[] {
@@ -117,11 +114,7 @@ function serviceLines(file: UnitFile, layout: MountLayout, placement: MountConte
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
   if (lines.length === 0) return [];
-  const hasUsers = lastOption(file, 'Service', 'PrivateUsers') !== null;
-  if (
-    placement.isUserManager &&
-    (!hasUsers || serviceBooleanOption(file, 'PrivateUsers') === false)
-  )
+  if (placement.isUserManager && !isServiceOptionOn(file, 'PrivateUsers'))
     lines.push(['PrivateUsers', 'yes']);
   if (placement.isNoexec) {
     const paths = [...(layout.root === null ? [] : ['/']), ...destinations.map(({ to }) => to)];

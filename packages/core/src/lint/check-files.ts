@@ -18,15 +18,7 @@ import { templateOf } from '../unit-file/unit-name.ts';
 /** The default directories of musterd, which a `Files=` destination must not hide. */
 const ownDirectories = ['/var/lib/muster', '/run/muster', '/etc/muster', '/run/credstore'];
 
-const commandOptions = [
-  'Condition',
-  'StartPre',
-  'Start',
-  'StartPost',
-  'Reload',
-  'Stop',
-  'StopPost',
-].map((step) => `Exec${step}`);
+const commandSteps = ['Condition', 'StartPre', 'Start', 'StartPost', 'Reload', 'Stop', 'StopPost'];
 
 /**
  * Checks `Files=` and relative host paths. It does not look at `[X-Files]`, which a text may lack.
@@ -42,13 +34,9 @@ export function checkFilesOption(file: UnitFile, name: string): UnitFileFindings
     .map(({ index }) => `${optionLineAt(file, index)} works only in services and containers`);
   const layout = mountLayoutOf(file, pathExpander(null));
   const ofType = type === null ? rootProblems(file, layout) : volumeProblems(file, layout);
+  const ofLayout = mountLayoutProblems(file, layout, ownDirectories);
   return {
-    problems: few([
-      ...problems,
-      ...misplaced,
-      ...ofType,
-      ...mountLayoutProblems(file, layout, ownDirectories),
-    ]),
+    problems: few([...problems, ...misplaced, ...ofType, ...ofLayout]),
     // Only the template gets these warnings, so that they are not repeated for each instance.
     warnings: type === null && templateOf(name) === null ? few(serviceWarnings(file, layout)) : [],
   };
@@ -154,13 +142,12 @@ function serviceWarnings(file: UnitFile, { mounts, root }: MountLayout): string[
     (command) =>
       destinations.length > 0 && /(?:^[-@:+!]*|[\s/;&"'])mount(?:\.\w+)?\s/.test(command),
   );
+  const protectsHome = serviceBooleanOption(file, 'ProtectHome') === true;
   const hidden = destinations.filter(
-    ({ target }) =>
-      serviceBooleanOption(file, 'ProtectHome') === true &&
-      /^\/(?:home|root|run\/user)\//.test(target),
+    ({ target }) => protectsHome && /^\/(?:home|root|run\/user)\//.test(target),
   );
-  const commands = (root?.option === 'RootDirectory' ? commandOptions : []).flatMap((option) =>
-    optionValues(file, 'Service', option).map((command) => `${option}=${command}`),
+  const commands = (root?.option === 'RootDirectory' ? commandSteps : []).flatMap((step) =>
+    optionValues(file, 'Service', `Exec${step}`).map((command) => `Exec${step}=${command}`),
   );
   return [
     ...mounting.map(

@@ -39,26 +39,20 @@ export function checkQuadlet(
     const problem = `section [${quadletSections[wrong]}] belongs into a .${wrong} file of its own`;
     return { problems: [problem], warnings: [] };
   }
-  return {
-    problems: [
-      ...optionProblems(file, name, type),
-      ...fileProblems(file, fileName),
-      ...(requirements.onPartition === 'stop' ? cgroupProblems(file) : []),
-    ],
-    // Only the template gets these warnings, so that they are not repeated for each instance.
-    warnings:
-      templateOf(name) !== null
-        ? []
-        : [
-            ...imageWarnings(file, section),
-            ...containerWarnings(file, name),
-            ...timeoutWarnings(file),
-            ...unreadableCredentials(file),
-            ...(type === 'pod' && requirements.onPartition === 'stop'
-              ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
-              : []),
-          ],
-  };
+  const stopsOnPartition = requirements.onPartition === 'stop';
+  const problems = [...optionProblems(file, name, type), ...fileProblems(file, fileName)];
+  if (stopsOnPartition) problems.push(...cgroupProblems(file));
+  // Only the template gets the warnings, so that they are not repeated for each instance.
+  if (templateOf(name) !== null) return { problems, warnings: [] };
+  const warnings = [
+    ...imageWarnings(file, section),
+    ...containerWarnings(file, name),
+    ...timeoutWarnings(file),
+    ...unreadableCredentials(file),
+  ];
+  if (type === 'pod' && stopsOnPartition)
+    warnings.push('OnPartition=stop of a pod does not kill its containers: each needs it as well');
+  return { problems, warnings };
 }
 
 function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): string[] {

@@ -1,7 +1,12 @@
 import { networkNameWarnings } from '../options/network-name.ts';
 import { fleetSection, isMisspeltFleetSection } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
-import { isOneshot, remainsAfterExit } from '../options/service-type.ts';
+import {
+  isOneshot,
+  remainsAfterExit,
+  timerDelays,
+  timerRepetitions,
+} from '../options/service-type.ts';
 import { localDataWarnings } from '../options/sticky.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredQuadletTypes } from '../quadlet/stored-text.ts';
@@ -13,7 +18,7 @@ import { credentialWarnings } from '../unit-file/named-credentials.ts';
 import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
-import { parseUnitName } from '../unit-file/unit-name.ts';
+import { parseUnitName, sectionOfType } from '../unit-file/unit-name.ts';
 import { checkFilesOption } from './check-files.ts';
 import { checkQuadlet } from './check-quadlet.ts';
 
@@ -73,21 +78,9 @@ function contentProblems(file: UnitFile, name: string): string[] {
 
 const typesWithoutFiles: ReadonlySet<string> = new Set(['busname', 'scope', 'snapshot']);
 
-/** The type-specific section of each unit type. Types that are not listed have none. */
-const typeSections: ReadonlyMap<string, string> = new Map([
-  ['automount', 'Automount'],
-  ['mount', 'Mount'],
-  ['path', 'Path'],
-  ['service', 'Service'],
-  ['slice', 'Slice'],
-  ['socket', 'Socket'],
-  ['swap', 'Swap'],
-  ['timer', 'Timer'],
-]);
-
 function foreignSections(file: UnitFile, name: string): string[] {
   const { type } = parseUnitName(name);
-  const own = typeSections.get(type);
+  const own = sectionOfType(type);
   const ofPodman = declaredQuadletTypes(file).flatMap((each) => [quadletSections[each], 'Quadlet']);
   const foreign = [...new Set(file.options.map((option) => option.section))]
     .filter((section) => section !== 'Unit' && section !== 'Install' && section !== own)
@@ -105,22 +98,15 @@ function foreignSections(file: UnitFile, name: string): string[] {
  */
 function missingSettings(file: UnitFile, name: string): string[] {
   const { type } = parseUnitName(name);
-  const has = (section: string, options: readonly string[]): boolean =>
-    options.some((option) => optionValues(file, section, option).length > 0);
-  switch (type) {
-    case 'service':
-      return missingCommand(file);
-    case 'socket':
-      return has('Socket', listenOptions)
-        ? []
-        : ['systemd refuses a socket without a Listen… option'];
-    case 'timer':
-      return has('Timer', timerOptions) ? [] : ['systemd refuses a timer without an On… option'];
-    case 'path':
-      return has('Path', pathOptions) ? [] : ['systemd refuses a path unit that watches no path'];
-    default:
-      return [];
-  }
+  const lacks = (options: readonly string[]): boolean =>
+    options.every((option) => lastOption(file, sectionOfType(type) ?? '', option) === null);
+  if (type === 'socket' && lacks(listenOptions))
+    return ['systemd refuses a socket without a Listen… option'];
+  if (type === 'timer' && lacks([...timerDelays, ...timerRepetitions]))
+    return ['systemd refuses a timer without an On… option'];
+  if (type === 'path' && lacks(pathOptions))
+    return ['systemd refuses a path unit that watches no path'];
+  return type === 'service' ? missingCommand(file) : [];
 }
 
 const listenOptions = [
@@ -132,17 +118,6 @@ const listenOptions = [
   'ListenNetlink',
   'ListenMessageQueue',
   'ListenUSBFunction',
-];
-
-const timerOptions = [
-  'OnActiveSec',
-  'OnBootSec',
-  'OnStartupSec',
-  'OnUnitActiveSec',
-  'OnUnitInactiveSec',
-  'OnCalendar',
-  'OnClockChange',
-  'OnTimezoneChange',
 ];
 
 const pathOptions = [

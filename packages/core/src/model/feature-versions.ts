@@ -38,12 +38,10 @@ export function knowsFeature(
  * records as the leader. The leader is checked separately, as it has no presence without an agent.
  */
 export function machinesTooOldFor(
-  {
-    machines,
-    leader,
-  }: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
+  cluster: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
   feature: Feature,
 ): readonly string[] {
+  const { machines, leader } = cluster;
   const old = [...machines.values()]
     .filter((each) => !knowsFeature(each, feature))
     .map(({ id }) => id);

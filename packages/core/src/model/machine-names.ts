@@ -18,9 +18,7 @@ export function machineDisplayNames(
   }
   const isLikeId = (name: string): boolean =>
     name.includes('...') || (/^[\da-f]{4,}$/.test(name) && ids.some((id) => id.startsWith(name)));
-  return new Map(
-    [...names].filter(
-      ([, name]) => counts.get(name) === 1 && /^\w[\w.-]*$/.test(name) && !isLikeId(name),
-    ),
-  );
+  const isUsable = (name: string): boolean =>
+    counts.get(name) === 1 && /^\w[\w.-]*$/.test(name) && !isLikeId(name);
+  return new Map([...names].filter(([, name]) => isUsable(name)));
 }

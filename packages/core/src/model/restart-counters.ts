@@ -48,12 +48,8 @@ export function bumpMachineCounters(
   const counts = new Map(Object.entries(perMachine ?? {}).filter(([id]) => kept.has(id)));
   for (const id of machines) {
     const own = counts.get(id) ?? none;
-    counts.set(
-      id,
-      counter === 'restarts'
-        ? { restarts: own.restarts + 1, starts: 0 }
-        : { ...own, starts: own.starts + 1 },
-    );
+    if (counter === 'restarts') counts.set(id, { restarts: own.restarts + 1, starts: 0 });
+    else counts.set(id, { ...own, starts: own.starts + 1 });
   }
   if (counts.size === 0) return { restarts };
   const sorted = [...counts].sort(([a], [b]) => (a < b ? -1 : 1));

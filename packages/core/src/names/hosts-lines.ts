@@ -13,18 +13,14 @@ const maxHostnameBytes = 64;
  * line is the machine's, so that a reverse lookup of the address gives the machine.
  */
 export function hostsFileLines(addresses: Iterable<Address>): string[] {
-  const machines = groupBy(
-    buildHostNameTable(addresses),
-    ({ address }) => `${address.ip} ${address.machine}`,
-  );
+  const table = buildHostNameTable(addresses);
+  const machines = groupBy(table, ({ address }) => `${address.ip} ${address.machine}`);
   return [...machines]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([, entries]) => {
       const [{ address }] = entries;
-      return wrap(
-        `${address.ip} ${machineName(address)}`,
-        new Set(entries.map(({ name }) => name)),
-      );
+      const names = new Set(entries.map(({ name }) => name));
+      return wrap(`${address.ip} ${machineName(address)}`, names);
     });
 }
 

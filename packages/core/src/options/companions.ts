@@ -8,7 +8,7 @@ import {
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
-import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
+import { namesUnit } from './machine-of.ts';
 import { readUnitNames, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
@@ -36,11 +36,8 @@ interface Companion {
 
 /** Returns the units that `companionWarnings` will pass to `find`. */
 export function companionUnitNames(file: UnitFile, name: string): string[] {
-  return unique(
-    companionsOf(file, name).flatMap(({ unit, template }) =>
-      [unit, template].filter((each) => each !== null),
-    ),
-  );
+  const names = companionsOf(file, name).flatMap(({ unit, template }) => [unit, template]);
+  return unique(names.filter((each) => each !== null));
 }
 
 /**
@@ -56,14 +53,27 @@ export function companionWarnings(
   const companions = companionsOf(file, name);
   if (companions.length === 0) return [];
   const { machineOf, isGlobal, machineId } = parseRequirements(file, name).requirements;
-  const peers = machineOf.map(parseMachineOf);
-  const own = { name, machineId };
+  /** Whether the other unit is certainly on this unit's machine. */
+  const isBeside = (unit: string | null): boolean => {
+    const known = unit === null ? null : find(unit);
+    if (unit === null || known === null || !known.isWanted) return false;
+    const other = parseRequirements(known.file, unit).requirements;
+    // MachineID= can be the whole machine-id, or only its first 8 digits.
+    const isPinnedAlike =
+      machineId !== null && other.machineId?.slice(0, 8) === machineId.slice(0, 8);
+    return other.isGlobal || isPinnedAlike || namesUnit(other.machineOf, name);
+  };
   const missing = companions.filter(({ unit, template }) => {
-    const isFollowed = unit !== null && peers.some((peer) => matchesMachineOf(peer, unit));
-    return !isFollowed && !isBeside(unit, own, find) && !isBeside(template, own, find);
+    const isFollowed = unit !== null && namesUnit(machineOf, unit);
+    return !isFollowed && !isBeside(unit) && !isBeside(template);
   });
-  // A global unit cannot have MachineOf=, so its companions have to be global as well.
-  return firstFewSentences(missing, (each) => (isGlobal ? handlerWarning(each) : warningFor(each)));
+  return firstFewSentences(missing, ({ unit, template, kind, option }) => {
+    const needed = template ?? unit;
+    // A global unit cannot have MachineOf=, so its companions have to be global as well.
+    return isGlobal || kind === 'handler'
+      ? `${option} needs ${needed} on the same machine: add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`
+      : `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
+  });
 }
 
 /** Returns the unit that a timer, path unit or socket starts, or null for other unit types. */
@@ -95,35 +105,6 @@ export function onceJobMisuses(
       ),
     ),
   ];
-}
-
-/** Returns whether the other unit is certainly on this unit's machine. */
-function isBeside(
-  unit: string | null,
-  { name, machineId }: { readonly name: string; readonly machineId: string | null },
-  find: (unit: string) => KnownUnit | null,
-): boolean {
-  const known = unit === null ? null : find(unit);
-  if (unit === null || known === null || !known.isWanted) return false;
-  const { isGlobal, machineOf, machineId: id } = parseRequirements(known.file, unit).requirements;
-  // MachineID= can be the whole machine-id, or only its first 8 digits.
-  const isPinnedAlike = id !== null && id.slice(0, 8) === machineId?.slice(0, 8);
-  return (
-    isGlobal ||
-    isPinnedAlike ||
-    machineOf.some((peer) => matchesMachineOf(parseMachineOf(peer), name))
-  );
-}
-
-function warningFor(companion: Companion): string {
-  const { unit, kind, option } = companion;
-  if (kind === 'handler') return handlerWarning(companion);
-  return `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
-}
-
-function handlerWarning({ unit, template, option }: Companion): string {
-  const needed = template ?? unit;
-  return `${option} needs ${needed} on the same machine: add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`;
 }
 
 function companionsOf(file: UnitFile, name: string): Companion[] {

@@ -14,7 +14,7 @@ import type { PortClaim } from './ports.ts';
 import { readResources } from './resources.ts';
 import { isOneshot } from './service-type.ts';
 
-/** A health check: the probe of `HealthCheck=`, with its intervals and timeouts. */
+/** A health check: the probe of `Check=`, with its intervals and timeouts. */
 export interface HealthCheck {
   readonly probe: Probe;
   readonly intervalMs: number;
@@ -66,11 +66,11 @@ interface Source {
   readonly file: UnitFile;
   readonly name: string;
   readonly ports: readonly PortClaim[];
-  /** The default value of `HealthCheck=`, which a route implies. */
+  /** The default value of `Check=`, which a route implies. */
   readonly implied?: string | undefined;
 }
 
-/** Parses `HealthCheck=` and its time options. `valueOf` returns an option's last value, or null. */
+/** Parses `Check=` and its time options. `valueOf` returns an option's last value, or null. */
 export function readHealthCheck(
   source: Source,
   valueOf: (option: string) => string | null,
@@ -114,11 +114,10 @@ export function lacksHealthCheck(file: UnitFile, name: string): boolean {
 
 /** Whether the unit is a template whose ports depend on the instance (`%i`). */
 export function portsDependOnInstance({ options }: UnitFile, name: string): boolean {
-  return (
-    options.some(
-      (o) => /^(?:Ports|PublishPort|Listen\w+)$/.test(o.name) && o.value.includes('%i'),
-    ) && parseUnitName(name).isTemplate
+  const ofPorts = options.filter(
+    (o) => o.value.includes('%i') && /^(?:Ports|PublishPort|Listen\w+)$/.test(o.name),
   );
+  return ofPorts.length > 0 && parseUnitName(name).isTemplate;
 }
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
@@ -130,7 +129,7 @@ export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] |
 const examples =
   'Check=/up, Check=http://:8080/up, Check=tcp, Check=exec pg_isready -q, Check=container or Check=none';
 
-/** Parses the value of `HealthCheck=`. On error, returns the problem as a phrase with an example. */
+/** Parses the value of `Check=`. On error, returns the problem as a phrase with an example. */
 function readProbe(text: string, source: Source): Probe | string {
   const { file, name } = source;
   const unfit = typeProblem(file, name);
@@ -170,7 +169,7 @@ function commandProblem(command: string): string | null {
     : null;
 }
 
-/** Validates `HealthCheck=container`. Without `HealthCmd=`, the image may still define a command. */
+/** Validates `Check=container`. Without `HealthCmd=`, the image may still define a command. */
 function containerProblem(file: UnitFile): string | null {
   if (quadletTypeIn(file) === null)
     return 'is only for a .container file; a service takes, for example, Check=/up';

@@ -16,3 +16,8 @@ export function parseMachineOf(word: string): MachineOfPattern {
 export function matchesMachineOf(pattern: MachineOfPattern, unit: string): boolean {
   return pattern.type === 'name' ? pattern.name === unit : pattern.glob.matches(unit);
 }
+
+/** Whether one of the words of `MachineOf=` matches the unit. */
+export function namesUnit(machineOf: readonly string[], unit: string): boolean {
+  return machineOf.some((word) => matchesMachineOf(parseMachineOf(word), unit));
+}

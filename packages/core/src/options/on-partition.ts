@@ -20,19 +20,11 @@ export function readOnPartition(
   if (value !== null && value !== onPartition) {
     problems.push(`OnPartition=${value} is neither keep nor stop`);
   }
-  if (onPartition === 'stop' && !stoppable.has(type)) {
-    problems.push(
-      `OnPartition=stop is not possible for a .${type}: only a service, socket, timer or path is certainly gone when it was stopped`,
-    );
+  if (onPartition === 'keep' || type === 'service') return { onPartition, problems, warnings: [] };
+  if (stoppable.has(type)) {
+    const warning = `OnPartition=stop of a .${type} does not apply to the unit that it starts: add it there as well`;
+    return { onPartition, problems, warnings: [warning] };
   }
-  const isStarter = onPartition === 'stop' && stoppable.has(type) && type !== 'service';
-  return {
-    onPartition,
-    problems,
-    warnings: isStarter
-      ? [
-          `OnPartition=stop of a .${type} does not apply to the unit that it starts: add it there as well`,
-        ]
-      : [],
-  };
+  const problem = `OnPartition=stop is not possible for a .${type}: only a service, socket, timer or path is certainly gone when it was stopped`;
+  return { onPartition, problems: [problem], warnings: [] };
 }

@@ -5,7 +5,7 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
 import { readMetadataOption } from './metadata.ts';
 import { isValidMetadataKey } from './metadata-expression.ts';
-import type { MetadataTest } from './metadata-expression.ts';
+import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
 import {
   fleetSection,
   fleetValues,
@@ -55,9 +55,8 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
-  const [prefer, avoid] = (['PreferMetadata', 'AvoidMetadata'] as const).map((option) =>
-    readMetadataOption(option, fleetValues(file, name, option)),
-  );
+  const prefer = readMetadataOption('PreferMetadata', fleetValues(file, name, 'PreferMetadata'));
+  const avoid = readMetadataOption('AvoidMetadata', fleetValues(file, name, 'AvoidMetadata'));
   const avoidUnits = readUnitNames(file, name, fleetSection, ['AvoidUnits']);
   const spreadUnits = readUnitNames(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');
@@ -69,16 +68,16 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
     spread: isKey ? { key, units: spreadUnits } : null,
   };
   const problems = [
-    ...(prefer?.problems ?? []),
-    ...(avoid?.problems ?? []),
+    ...prefer.problems,
+    ...avoid.problems,
     ...(key === null || isKey ? [] : [`Spread=${key} is not the name of a metadata key`]),
     ...tooManyPatterns({ AvoidUnits: avoidUnits, SpreadUnits: spreadUnits }),
   ];
   const warnings = isFixed
     ? given.map((option) => `${option} has no effect with Global= or MachineID=`)
     : [
-        ...(prefer?.warnings ?? []),
-        ...(avoid?.warnings ?? []),
+        ...prefer.warnings,
+        ...avoid.warnings,
         ...malformedPatternWarnings([...avoidUnits, ...spreadUnits]),
         ...spreadWarnings(name, key, spreadUnits),
       ];
@@ -95,8 +94,7 @@ function impliedAvoidance(file: UnitFile, name: string): string[] {
 /**
  * Several plain values of one key are one preference: `disk=ssd` and `disk=nvme` are equally good.
  */
-function testsOf(read: ReturnType<typeof readMetadataOption> | undefined): MetadataTest[] {
-  if (read === undefined) return [];
+function testsOf(read: MetadataConditions): MetadataTest[] {
   const pairs = [...read.metadata].map(([key, values]) => ({ type: 'in' as const, key, values }));
   return [...pairs, ...read.metadataTests];
 }

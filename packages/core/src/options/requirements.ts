@@ -101,13 +101,10 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const valueOf = (option: string): string | null =>
     given.has(option) ? singleFleetValue(file, name, option) : null;
   const { reschedule, ...rescheduleFindings } = readReschedule(valueOf);
-  const resources = readResources(file, name);
-  const hasNetworkName = reachablePorts(name, resources.resources).length > 0;
+  const { resources, ...reserving } = readResources(file, name);
+  const hasNetworkName = reachablePorts(name, resources).length > 0;
   const isGlobal = isTruthy(lastFleetValue(file, name, 'Global'));
-  const { routing, ...routed } = readRouting(
-    { file, name, resources: resources.resources },
-    isGlobal,
-  );
+  const { routing, ...routed } = readRouting({ file, name, resources }, isGlobal);
   const isRouted = (routing.routes ?? routing.proxy) !== undefined;
   const availability = readAvailability(valueOf, hasNetworkName || isRouted);
   const machineId = machineIds[0] ?? null;
@@ -125,25 +122,25 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const isOfPeers = (unit: string): boolean => peers.some((peer) => matchesMachineOf(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const { isSticky, ...sticky } = readStickyOption(valueOf('Sticky'), isGlobal);
-  const { isOnce, ...once } = readOnceOption(file, name, {
-    isGlobal,
-    reschedules: reschedule !== null,
-  });
-  const ports = resources.resources?.ports ?? [];
+  const reschedules = reschedule !== null;
+  const { isOnce, ...once } = readOnceOption(file, name, { isGlobal, reschedules });
+  const ports = resources?.ports ?? [];
   const implied = checkImpliedByRoute(routing);
   const { check, ...checking } = readHealthCheck({ file, name, ports, implied }, valueOf);
   const isJob = name.endsWith('.service') && isOneshot(file);
+  const ownsData = isSticky || partition.onPartition === 'stop';
+  const hasToStopFirst = isFixed || ownsData || parseUnitName(name).type !== 'service';
   const { replacement, ...replacing } = readReplacement(valueOf, {
     hasCheck: check !== null,
     isRouted,
-    ownsData: isSticky || partition.onPartition === 'stop',
+    ownsData,
     isService: name.endsWith('.service') && !isJob,
     isOneshot: isJob,
     endsWhenDone: isJob && endsWhenDone(file),
     mayHaveName: hasNetworkName || portsDependOnInstance(file, name),
     minReadyMs: availability.availability.minReadyMs,
   });
-  const disregarded = [resources, availability, sticky, once, routed, checking, replacing].flatMap(
+  const disregarded = [reserving, availability, sticky, once, routed, checking, replacing].flatMap(
     ({ problems }) => problems,
   );
   const requirements: Requirements = {
@@ -165,7 +162,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     check,
     replacement,
     preferences,
-    resources: resources.resources,
+    resources,
     ...(given.has('Tree') ? readFileRequirements(file) : {}),
     ...routing,
     needsQuadlet,
@@ -190,20 +187,14 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...globalWarnings(lastFleetValue(file, name, 'Global')),
       ...metadata.warnings,
       ...rescheduleFindings.warnings,
-      ...(reschedule === null ? [] : rescheduleWarnings(requirements)),
+      ...(reschedules ? rescheduleWarnings(requirements) : []),
       ...machineOfWarnings(requirements, name),
       ...globWarnings(requirements),
       ...replacesWarnings(requirements, name),
       ...partition.warnings,
-      ...availabilityWarnings(
-        requirements.availability,
-        isFixed ||
-          isSticky ||
-          partition.onPartition === 'stop' ||
-          parseUnitName(name).type !== 'service',
-      ),
+      ...availabilityWarnings(requirements.availability, hasToStopFirst),
       ...preferenceFindings.warnings,
-      ...resources.warnings,
+      ...reserving.warnings,
       ...sticky.warnings,
       ...routed.warnings,
       ...checking.warnings,
@@ -261,10 +252,7 @@ function contradictions(required: Requirements): string[] {
   // The list is truncated to bound the cost. `tooManyNames` refuses longer lists anyway.
   const machineOf = required.machineOf.slice(0, maxNames);
   const problems: string[] = [];
-  for (const [kind, patterns] of [
-    ['conflict', conflicts],
-    ['replace', replaces],
-  ] as const) {
+  for (const [kind, patterns] of Object.entries({ conflict: conflicts, replace: replaces })) {
     const globs = patterns.slice(0, maxNames).map(compileGlob);
     for (const peer of machineOf) {
       for (const glob of globs) {

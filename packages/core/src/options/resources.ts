@@ -13,7 +13,7 @@ import { hasAutoPort, portsOptionWords } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+import { expandSpecifiers, parseUnitName, sectionOfType } from '../unit-file/unit-name.ts';
 import { parseListenAddress, parsePorts } from './ports.ts';
 import type { PortClaim, PortRange } from './ports.ts';
 
@@ -76,15 +76,10 @@ const limits: readonly {
 ];
 
 /**
- * Unit types with processes, and their sections. The limits of a slice do not count, because the
- * units in it have their own.
+ * The unit types whose limits count. Those of a slice do not, because the units in it have their
+ * own.
  */
-const sections: ReadonlyMap<string, string> = new Map([
-  ['service', 'Service'],
-  ['socket', 'Socket'],
-  ['mount', 'Mount'],
-  ['swap', 'Swap'],
-]);
+const typesWithProcesses: readonly string[] = ['service', 'socket', 'mount', 'swap'];
 
 const maxPorts = 256;
 
@@ -96,7 +91,9 @@ export function readResources(file: UnitFile, name: string): ParsedResources {
   const problems: string[] = [];
   const warnings: string[] = [];
   const reserved = readReservations(file, name, problems);
-  const limited = readLimits(file, name, warnings);
+  const { type } = parseUnitName(name);
+  const section = typesWithProcesses.includes(type) ? sectionOfType(type) : null;
+  const limited = section === null ? [] : readLimits(file, section, warnings);
   const needs = [...reserved.values(), ...limited.filter(({ kind }) => !reserved.has(kind))];
   const ports = [...readPorts(file, name, problems), ...readListens(file, name, warnings)];
   if (ports.length > maxPorts) {
@@ -104,7 +101,7 @@ export function readResources(file: UnitFile, name: string): ParsedResources {
   }
   ports.push(...readPublished(file, name, warnings));
   warnings.push(...tooSmallLimits(reserved, limited));
-  const allowedCpus = readAllowedCpus(file, name, warnings);
+  const allowedCpus = section === null ? null : readAllowedCpus(file, section, warnings);
   const nonZero = needs.filter(({ amount }) => amountIn(amount) > 0);
   const auto = hasAutoPort(file) ? ({ hasAutoPort: true } as const) : null;
   if (nonZero.length === 0 && allowedCpus === null && ports.length === 0 && auto === null) {
@@ -160,9 +157,7 @@ function dependsOnInstance(value: string, name: string): boolean {
 /**
  * Returns at most one limit of each kind. Like systemd, it ignores invalid values with a warning.
  */
-function readLimits(file: UnitFile, name: string, warnings: string[]): ResourceNeed[] {
-  const section = sections.get(parseUnitName(name).type);
-  if (section === undefined) return [];
+function readLimits(file: UnitFile, section: string, warnings: string[]): ResourceNeed[] {
   const found = new Map<ResourceKind, ResourceNeed>();
   for (const { kind, option, parse, besides } of limits) {
     let last: ResourceNeed | null = null;
@@ -201,19 +196,16 @@ function tooSmallLimits(
 ): string[] {
   return limited.flatMap((limit) => {
     const need = reserved.get(limit.kind);
-    if (need === undefined || need.amount.type !== limit.amount.type) return [];
-    if (amountIn(need.amount) <= amountIn(limit.amount)) return [];
+    if (need === undefined || !isLess(limit, need)) return [];
     return [`${need.option} is more than the unit may use: ${limit.option}`];
   });
 }
 
 function readAllowedCpus(
   file: UnitFile,
-  name: string,
+  section: string,
   warnings: string[],
 ): UnitResources['allowedCpus'] {
-  const section = sections.get(parseUnitName(name).type);
-  if (section === undefined) return null;
   const all = new Set<number>();
   const values = optionValues(file, section, 'AllowedCPUs');
   for (const text of values) {
@@ -288,7 +280,9 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
     return [];
   const isShared = isSystemdTrue(socketSays('ReusePort'));
   const isIpv6Only = socketSays('BindIPv6Only') === 'ipv6-only';
-  const protocol = socketSays('SocketProtocol');
+  const special = (['sctp', 'udplite'] as const).find(
+    (each) => each === socketSays('SocketProtocol'),
+  );
   const claims = new Map<string, PortClaim>();
   for (const { option, text } of listensOf(file)) {
     const value = expandSpecifiers(text, name);
@@ -303,19 +297,9 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
       continue;
     }
     const address = place.address === null && isIpv6Only ? '::' : place.address;
-    const claim: PortClaim = {
-      protocol:
-        protocol === 'sctp' || protocol === 'udplite'
-          ? protocol
-          : option === 'ListenStream'
-            ? 'tcp'
-            : 'udp',
-      port: place.port,
-      address,
-      isShared,
-      option: `${option}=${value}`,
-    };
-    claims.set(claim.option, claim);
+    const protocol = special ?? (option === 'ListenStream' ? 'tcp' : 'udp');
+    const line = `${option}=${value}`;
+    claims.set(line, { protocol, port: place.port, address, isShared, option: line });
   }
   return [...claims.values()];
 }

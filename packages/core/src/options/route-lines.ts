@@ -63,10 +63,8 @@ function readRoute(words: readonly string[], source: RoutedUnit): Route | string
   const [written = '', portWord, ...rest] = words;
   if (rest.length > 0 || written.includes(',') || /[.#]/.test(portWord ?? ''))
     return 'has more than a host with its path and a port: write one route in each line, as in Route=shop.example.com/api 8080';
-  const expanded = expandSpecifiers(
-    written,
-    isTemplate ? name.replace('@.', `@${anyInstance}.`) : name,
-  );
+  const instance = isTemplate ? name.replace('@.', `@${anyInstance}.`) : name;
+  const expanded = expandSpecifiers(written, instance);
   const place = readPlace(expanded);
   if (typeof place === 'string') {
     if (expanded === written) return place;

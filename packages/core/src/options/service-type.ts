@@ -3,6 +3,16 @@ import { isSystemdTrue, lastOption, parseSystemdBoolean } from '../unit-file/par
 import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection } from './option-values.ts';
 
+/** The options that make a timer fire once, and those that make it fire repeatedly. */
+export const timerDelays = ['OnBootSec', 'OnStartupSec', 'OnActiveSec'];
+export const timerRepetitions = [
+  'OnCalendar',
+  'OnUnitActiveSec',
+  'OnUnitInactiveSec',
+  'OnClockChange',
+  'OnTimezoneChange',
+];
+
 /** Like in systemd, a service with neither `Type=` nor a command is a oneshot. */
 export function isOneshot(file: UnitFile): boolean {
   const hasCommand =
@@ -28,10 +38,8 @@ export function endsWhenDone(file: UnitFile): boolean {
 
 /** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
 export function mayEndNormally(file: UnitFile): boolean {
-  return (
-    endsWhenDone(file) ||
-    parseSystemdBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false
-  );
+  if (endsWhenDone(file)) return true;
+  return parseSystemdBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false;
 }
 
 /** Reads `Once=`. A misspelt value is refused, because taking it for "no" could repeat the job. */
@@ -54,27 +62,21 @@ export function readOnceOption(
     ...(restart === 'no' ? [] : [`Restart=${restart}`]),
     ...(reschedules ? ['Reschedule=on-failure'] : []),
   ];
-  const roots = ['RootDirectory', 'RootImage'].filter(
-    (option) => lastOption(file, 'Service', option) !== null,
+  const problems = repeating.map(
+    (option) => `Once=yes never repeats a failed run, and ${option} would: remove one of them`,
   );
+  for (const option of ['RootDirectory', 'RootImage']) {
+    if (lastOption(file, 'Service', option) === null) continue;
+    problems.push(
+      `Once=yes notes the run in a file of the machine, which ${option}= hides: remove one of them`,
+    );
+  }
   // systemd reopens the output file for each command, including those that muster appends.
-  const truncated = ['StandardOutput', 'StandardError'].filter(
-    (option) => lastOption(file, 'Service', option)?.startsWith('truncate:') === true,
-  );
-  return {
-    isOnce: true,
-    problems: [
-      ...repeating.map(
-        (option) => `Once=yes never repeats a failed run, and ${option} would: remove one of them`,
-      ),
-      ...roots.map(
-        (option) =>
-          `Once=yes notes the run in a file of the machine, which ${option}= hides: remove one of them`,
-      ),
-      ...truncated.map(
-        (option) =>
-          `Once=yes adds commands after the job, which would empty the file of ${option}=truncate: again: use append: instead`,
-      ),
-    ],
-  };
+  for (const option of ['StandardOutput', 'StandardError']) {
+    if (lastOption(file, 'Service', option)?.startsWith('truncate:') !== true) continue;
+    problems.push(
+      `Once=yes adds commands after the job, which would empty the file of ${option}=truncate: again: use append: instead`,
+    );
+  }
+  return { isOnce: true, problems };
 }

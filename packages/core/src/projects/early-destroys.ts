@@ -193,11 +193,9 @@ class Decision implements EarlyDestroyPlan {
       .flatMap((renamed) => snapshot.units.get(renamed) ?? [])
       .filter(({ desiredState }) => desiredState !== 'inactive');
     // The old unit keeps running until the renamed units have their images and credentials.
-    if (
-      ready.length === 0 ||
-      ready.some((renamed) => renamedUnitPreparation(snapshot, renamed) !== null)
-    )
-      return;
+    const isPrepared = (renamed: Unit): boolean =>
+      renamedUnitPreparation(snapshot, renamed) === null;
+    if (ready.length === 0 || !ready.every(isPrepared)) return;
     const step = { ends: [name], starts: ready.map((renamed) => renamed.name) };
     const budget = this.#budgetOf(step);
     const down = [...this.#toDestroy.keys()].filter(

@@ -28,11 +28,8 @@ export function splitHandoverStep(whole: HandoverStep): HandoverStep[] {
 }
 
 /** Returns a revision's handovers. If an older musterd stored none, units are paired by name. */
-export function handoversOf({
-  handovers,
-  dropped,
-  needRoom,
-}: ProjectRevision): readonly Handover[] {
+export function handoversOf(revision: ProjectRevision): readonly Handover[] {
+  const { handovers, dropped, needRoom } = revision;
   if (handovers !== undefined || needRoom.length === 0) return handovers ?? [];
   const ends = [...dropped].filter(([, removal]) => removal === 'first').map(([name]) => name);
   return [{ steps: splitHandoverStep({ ends, starts: needRoom }) }];

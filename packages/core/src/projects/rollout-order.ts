@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { matchesMachineOf, parseMachineOf } from '../options/machine-of.ts';
+import { namesUnit } from '../options/machine-of.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { globMatches } from '../text/glob.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -41,10 +41,11 @@ export function unitsWaitingForOrder(
       const [own, first] = [facts.get(name), facts.get(other)];
       if (own === undefined || first === undefined) continue;
       // A migration with `MachineOf=web` has no machine until a new `web` has one.
-      const needsPlace =
-        follows(first, name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
+      const isFollowed = namesUnit(first.requirements.machineOf, name);
+      const needsPlace = isFollowed && (unit.current?.desiredState ?? 'inactive') === 'inactive';
       // A sidecar that `MachineOf=` ties to a service is restarted together with that service.
-      const isTied = !first.isOneshot && (follows(own, other) || follows(first, name));
+      const isTied =
+        !first.isOneshot && (isFollowed || namesUnit(own.requirements.machineOf, other));
       const isOpen =
         changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
@@ -97,20 +98,14 @@ function holdRenamedInstances(
   }
 }
 
-/** Whether the `MachineOf=` in these facts matches `unit`. */
-function follows({ requirements }: UnitFacts, unit: string): boolean {
-  return requirements.machineOf.some((peer) => matchesMachineOf(parseMachineOf(peer), unit));
-}
-
 /** Whether a unit waits for `After=`. A return to the last completed revision's file never does. */
 function hasToBeOrdered(
   { projectRevisions }: ClusterSnapshot,
   { project, revision }: Rollout,
   unit: DueUnitWrite,
 ): boolean {
-  const worked = projectRevisions
-    .get(project.name)
-    ?.get(lastCompletedRevision(project, revision))?.units;
+  const lastDone = lastCompletedRevision(project, revision);
+  const worked = projectRevisions.get(project.name)?.get(lastDone)?.units;
   const before = worked?.get(unit.name) ?? worked?.get(templateOf(unit.name) ?? '');
   if (unit.current?.desiredState !== unit.desiredState) return true;
   return unit.current.hash !== unit.hash && before?.hash !== unit.hash;
@@ -141,17 +136,10 @@ function earlierUnits(
   for (const [name, { order }] of facts)
     for (const later of order.before) earlier.get(later)?.add(name);
   for (const [name, others] of earlier) others.delete(name);
-  for (const cycle of stronglyConnectedComponents(
-    earlier.keys(),
-    (name) => earlier.get(name) ?? [],
-  )) {
-    const members = new Set(cycle);
-    for (const name of cycle) {
-      earlier.set(
-        name,
-        new Set([...(earlier.get(name) ?? [])].filter((other) => !members.has(other))),
-      );
-    }
+  const cycles = stronglyConnectedComponents(earlier.keys(), (name) => earlier.get(name) ?? []);
+  for (const members of cycles.map((cycle) => new Set(cycle))) {
+    for (const others of [...members].flatMap((name) => earlier.get(name) ?? []))
+      for (const other of others) if (members.has(other)) others.delete(other);
   }
   return earlier;
 }

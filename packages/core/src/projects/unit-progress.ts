@@ -31,11 +31,8 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
   if (failure === null || copy == null) return reportedUnitProgress(snapshot, unit);
   // The leader clears this failure once the copy is up again, which may take as long as a boot.
-  if (
-    failure.code === 'vanished' &&
-    failure.rolledBack.length === 0 &&
-    hasAgent(snapshot, copy.machine)
-  ) {
+  const isOnlyVanished = failure.code === 'vanished' && failure.rolledBack.length === 0;
+  if (isOnlyVanished && hasAgent(snapshot, copy.machine)) {
     const isBack = snapshot.assignments.get(unit.name)?.get(copy.machine)?.hash === failure.hash;
     if (isBack && reportedUnitProgress(snapshot, unit).state !== 'failed')
       return progress('changing', [copy.machine], 'its machine is back, and it has to stay up');
@@ -100,21 +97,16 @@ export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment):
   const facts = unitFactsIn(snapshot, copy.unit, copy.hash);
   const outcome = outcomeOf(state, copy, facts);
   if (outcome === 'done') return progress('done', here);
-  if (outcome === 'failed')
-    return progress(
-      'failed',
-      here,
-      describeFailedOutcome(state, facts.requirements.check?.startMs),
-    );
-  const isLaunched = copy.desiredState === 'launched';
+  if (outcome === 'failed') {
+    const startMs = facts.requirements.check?.startMs;
+    return progress('failed', here, describeFailedOutcome(state, startMs));
+  }
+  if (copy.desiredState !== 'launched') return progress('changing', here);
   const { status, fault } = state.check ?? {};
   const why = fault === undefined ? '' : ` (${fault.question}: ${fault.answer})`;
-  const activity = status === 'pending' ? `it has not passed its check yet${why}` : null;
-  return progress(
-    'changing',
-    here,
-    isLaunched ? (activity ?? `it is ${state.activeState} (${state.subState})`) : null,
-  );
+  if (status === 'pending')
+    return progress('changing', here, `it has not passed its check yet${why}`);
+  return progress('changing', here, `it is ${state.activeState} (${state.subState})`);
 }
 
 function isAnswer(

@@ -79,18 +79,14 @@ export function isDatabaseFull({
 }
 
 /** Whether the disk has less room than a backup, a defragmentation and a restore need together. */
-export function isDiskLow({
-  member,
-  freeBytes,
-}: Pick<ServerHealth, 'member' | 'freeBytes'>): boolean {
+export function isDiskLow(health: Pick<ServerHealth, 'member' | 'freeBytes'>): boolean {
+  const { member, freeBytes } = health;
   return member !== null && freeBytes !== null && freeBytes < 3 * member.databaseBytes;
 }
 
 /** Whether the server's certificate expires within 30 days. */
-export function isCertificateExpiring(
-  { certificateExpiresAt: end }: ServerHealth,
-  now: number,
-): boolean {
+export function isCertificateExpiring(health: ServerHealth, now: number): boolean {
+  const end = health.certificateExpiresAt;
   return end !== null && end - now < 30 * 86_400_000;
 }
 

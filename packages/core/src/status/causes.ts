@@ -47,17 +47,16 @@ export const compactionRemedy =
 
 /** The finder for each cause code, in display order. Codes are stable across versions. */
 const finders = {
-  'etcd-silent': ({ silentSince: since }) =>
-    since === null
-      ? []
-      : [
-          {
-            title: 'etcd does not answer',
-            why: 'All else is what was known last.',
-            remedy: 'See which of its members answer: musterctl servers',
-            since,
-          },
-        ],
+  'etcd-silent': ({ silentSince: since }) => {
+    if (since === null) return [];
+    const remedy = 'See which of its members answer: musterctl servers';
+    return {
+      title: 'etcd does not answer',
+      why: 'All else is what was known last.',
+      remedy,
+      since,
+    };
+  },
   'two-clusters': findDuplicateCluster,
   'server-down': findDownServers,
   'server-address': findLostServerAddresses,
@@ -69,25 +68,25 @@ const finders = {
     if (leader === null || limits.size === 0 || knowsFeature(leader, 'limits')) return [];
     const why = `Its musterd is older, and may put the units of ${shortList([...limits.keys()].sort())} on any machine.`;
     const remedy = `Upgrade muster on ${leader.machine}, or stop its musterd.`;
-    return [{ title: 'The leader ignores limits', why, remedy, machines: [leader.machine] }];
+    return { title: 'The leader ignores limits', why, remedy, machines: [leader.machine] };
   },
   'restore-held': findPendingRestore,
   'brake-on': ({ snapshot: { brake }, absent }) => {
     if (brake?.isOn !== true) return [];
     const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
     const why = `${brake.reason}\nThe units of ${shortList(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
-    return [{ title: 'The brake has stopped failover', why, machines, since: brake.at }];
+    return { title: 'The brake has stopped failover', why, machines, since: brake.at };
   },
   'records-corrupt': ({ snapshot: { corrupt } }) => {
     if (corrupt.length === 0) return [];
     const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
     const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
-    return [{ title: `${records} in etcd cannot be read`, why: shortList(problems, 2) }];
+    return { title: `${records} in etcd cannot be read`, why: shortList(problems, 2) };
   },
   'compaction-refused': ({ snapshot: { leader } }) => {
     if (leader?.isCompactionRefused !== true) return [];
     const why = 'It keeps all old revisions, and grows until it is full.';
-    return [{ title: 'etcd refuses to be compacted', why, remedy: compactionRemedy }];
+    return { title: 'etcd refuses to be compacted', why, remedy: compactionRemedy };
   },
   'database-full': findFullDatabases,
   'disk-low': findLowDisks,
@@ -96,7 +95,7 @@ const finders = {
   'notify-failing': ({ snapshot: { notified } }) => {
     if (notified?.failure === undefined) return [];
     const remedy = 'The leader tries again. Check the receiver: musterctl notify test';
-    return [{ title: 'Notifications are not delivered', ...notified.failure, remedy }];
+    return { title: 'Notifications are not delivered', ...notified.failure, remedy };
   },
   'maintenance-waits': findStuckEtcdMaintenance,
   'update-stopped': findStoppedUpdates,
@@ -115,19 +114,13 @@ const finders = {
   'route-certificate-expired': findExpiredRouteCerts,
   'route-certificate-expiring': findExpiringRouteCerts,
   'units-kept': findKeptUnits,
-  'unit-failed': finderForCondition('failed', ['has failed', 'have failed']),
-  'unit-refused': finderForCondition('failed', ['has failed', 'have failed'], { isRefused: true }),
-  'unit-flapping': finderForCondition('flapping', ['is flapping', 'are flapping']),
-  'unit-unhealthy': finderForCondition('unhealthy', ['is unhealthy', 'are unhealthy']),
-  'unit-restarting': finderForCondition('restarting', [
-    'waits for a restart',
-    'wait for a restart',
-  ]),
-  'unit-ended': finderForCondition('ended', ['has ended', 'have ended']),
-  'unit-unknown': finderForCondition('unknown', [
-    'has an unknown result',
-    'have an unknown result',
-  ]),
+  'unit-failed': finderForCondition('failed'),
+  'unit-refused': finderForCondition('failed', { isRefused: true }),
+  'unit-flapping': finderForCondition('flapping'),
+  'unit-unhealthy': finderForCondition('unhealthy'),
+  'unit-restarting': finderForCondition('restarting'),
+  'unit-ended': finderForCondition('ended'),
+  'unit-unknown': finderForCondition('unknown'),
   'unit-skipped': findNewlySkipped,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
@@ -202,7 +195,7 @@ export function causesOf(evidence: CauseEvidence): Cause[] {
   const causes: Cause[] = [];
   for (const [code, find] of Object.entries<CauseFinder>(finders)) {
     if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
-    for (const { subject = '', causedBy, ...found } of find(evidence)) {
+    for (const { subject = '', causedBy, ...found } of [find(evidence)].flat()) {
       const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
       const first = causes[at];
       if (first === undefined) causes.push({ code, key: `${code} ${subject}`.trim(), ...found });

@@ -153,11 +153,8 @@ export function outcomeOf(
   }
   const { check } = state;
   const checkCounts = check != null && check.isAdvisory !== true && check.isOutdated !== true;
-  const condition = conditionOf(
-    checkCounts ? state : { ...state, check: null },
-    desiredState,
-    facts,
-  );
+  const judged = checkCounts ? state : { ...state, check: null };
+  const condition = conditionOf(judged, desiredState, facts);
   if (condition === 'up' && check?.isOutdated === true) return 'open';
   // Otherwise a wrong `Condition…=` line would take down one instance after the other.
   return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];

@@ -110,11 +110,8 @@ export interface StateWithCondition extends ReportedUnitState {
 }
 
 /** Like `isFailureCondition`, but also true while systemd waits to restart a copy that has failed. */
-export function needsAttention({
-  condition,
-  result,
-  exit,
-}: Omit<StateWithCondition, 'failure'>): boolean {
+export function needsAttention(state: Omit<StateWithCondition, 'failure'>): boolean {
+  const { condition, result, exit } = state;
   if (condition !== 'restarting') return isFailureCondition(condition);
   return exit != null || (result !== null && result !== 'success');
 }

@@ -36,18 +36,14 @@ export const findLostTrees: CauseFinder = (evidence) => {
   const started = shortList(units.filter((unit) => !parseUnitName(unit).isTemplate));
   const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
   const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
-  return [
-    {
-      title: `No machine has the files of ${shortList(groups)}`,
-      why: `missing: ${placesOf(lost)}${started && `\ncannot start again: ${started}`}`,
-      remedy:
-        absent.length === 0
-          ? `Send ${again}`
-          : `Bring back ${shortList(absent)}.\nOr send ${again}`,
-      units,
-      machines: absent,
-    },
-  ];
+  return {
+    title: `No machine has the files of ${shortList(groups)}`,
+    why: `missing: ${placesOf(lost)}${started && `\ncannot start again: ${started}`}`,
+    remedy:
+      absent.length === 0 ? `Send ${again}` : `Bring back ${shortList(absent)}.\nOr send ${again}`,
+    units,
+    machines: absent,
+  };
 };
 
 /** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
@@ -71,14 +67,12 @@ export const findUnderReplicatedTrees: CauseFinder = (evidence) => {
   const few = [...new Set(lacks.flatMap(({ lacked }) => lacked))];
   if (few.length === 0) return [];
   const count = few.length === 1 ? '1 tree of files has' : `${few.length} trees of files have`;
-  return [
-    {
-      title: `${count} too few copies`,
-      why: lacks.map(({ id, lacked, why }) => `${id} ${why} ${placesOf(lacked)}`).join('\n'),
-      remedy: [...new Set(lacks.map(({ remedy }) => remedy))].join('\n'),
-      machines: lacks.map(({ id }) => id),
-    },
-  ];
+  return {
+    title: `${count} too few copies`,
+    why: lacks.map(({ id, lacked, why }) => `${id} ${why} ${placesOf(lacked)}`).join('\n'),
+    remedy: [...new Set(lacks.map(({ remedy }) => remedy))].join('\n'),
+    machines: lacks.map(({ id }) => id),
+  };
 };
 
 function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; remedy: string } {
@@ -88,10 +82,8 @@ function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; rem
     return { why: 'is absent, and keeps', remedy };
   }
   if (machine.lacksRoomForTrees === true) {
-    return {
-      why: 'has no room for',
-      remedy: "Make room on the disk of musterd's state directory.",
-    };
+    const remedy = "Make room on the disk of musterd's state directory.";
+    return { why: 'has no room for', remedy };
   }
   const remedy = 'If this lasts, the log of its musterd says why: journalctl -u musterd';
   return { why: 'has not yet fetched', remedy };

@@ -53,7 +53,8 @@ export interface CauseFinding {
   readonly causedBy?: string | null;
 }
 
-export type CauseFinder = (evidence: CauseEvidence) => readonly CauseFinding[];
+/** Returns one finding or a list of them, like a callback of `flatMap`. */
+export type CauseFinder = (evidence: CauseEvidence) => CauseFinding | readonly CauseFinding[];
 
 /** Whether `at` is within `ms` of now. It comes from another clock, which may be far ahead. */
 export function isRecent({ now }: CauseEvidence, at: number | undefined, ms: number): boolean {

@@ -35,19 +35,12 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
     ...(why === undefined ? [] : [why]),
     ...(problem === null ? [] : [`is not current: ${problem}`]),
     ...refused.map(({ credential, message }) => `refuses ${credential}: ${message}`),
-    ...(unreachable.length === 0
-      ? []
-      : [`cannot connect to ${describeUnreachablePorts(unreachable)}.`]),
   ];
+  if (unreachable.length > 0)
+    phrases.push(`cannot connect to ${describeUnreachablePorts(unreachable)}.`);
   const notes = phrases.map((phrase) => `The proxy on ${machine} ${phrase}`);
-  return {
-    machine,
-    state,
-    problem,
-    refused,
-    notes,
-    ...(unreachable.length > 0 && { unreachable }),
-  };
+  const status = { machine, state, problem, refused, notes };
+  return unreachable.length === 0 ? status : { ...status, unreachable };
 }
 
 export function describeUnreachablePorts(copies: readonly UnreachableCopy[]): string {

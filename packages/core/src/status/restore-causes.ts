@@ -26,16 +26,14 @@ export const findKeptUnits: CauseFinder = ({ snapshot }) => {
   const units = [...new Set(copies.map(({ unit }) => unit))];
   if (units.length === 0) return [];
   const count = units.length === 1 ? '1 unit is' : `${units.length} units are`;
-  return [
-    {
-      title: `${count} kept from before the restore`,
-      why: `The backup would stop or restart ${shortList(units)}.\nA kept unit has no failover, and ends with a reboot.`,
-      remedy:
-        'To go on with them: musterctl accept --save DIR, then start those files.\nTo let the backup win: musterctl accept --replace',
-      units,
-      machines: [...new Set(copies.map(({ machine }) => machine))],
-    },
-  ];
+  return {
+    title: `${count} kept from before the restore`,
+    why: `The backup would stop or restart ${shortList(units)}.\nA kept unit has no failover, and ends with a reboot.`,
+    remedy:
+      'To go on with them: musterctl accept --save DIR, then start those files.\nTo let the backup win: musterctl accept --replace',
+    units,
+    machines: [...new Set(copies.map(({ machine }) => machine))],
+  };
 };
 
 /** Returns the addresses of the machines that, for this reason, do not follow a restore. */
@@ -60,13 +58,11 @@ export const findDuplicateCluster: CauseFinder = (evidence) => {
   const reports = reportsIn(evidence);
   const addresses = strayMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return [];
-  return [
-    {
-      title: 'This cluster runs twice',
-      why: `Since a restore, another copy of it works on ${shortList(addresses)}. Units may run in both.`,
-      remedy: twoClustersRemedy(reports[0]?.address ?? 'ADDRESS'),
-    },
-  ];
+  return {
+    title: 'This cluster runs twice',
+    why: `Since a restore, another copy of it works on ${shortList(addresses)}. Units may run in both.`,
+    remedy: twoClustersRemedy(reports[0]?.address ?? 'ADDRESS'),
+  };
 };
 
 const texts = {

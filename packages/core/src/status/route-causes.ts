@@ -23,14 +23,12 @@ const maxNotes = 5;
 export const findMissingProxy: CauseFinder = (evidence) => {
   const { routes, proxies, proxyUnit, note } = statusOf(evidence);
   if (routes.length === 0 || hasProxy(evidence) || isProxyNew(evidence, startingMs)) return [];
-  return [
-    {
-      title: `No proxy serves ${shortList([...new Set(routes.map(({ host }) => host))])}`,
-      why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
-      ...(note === null && { remedy: `See how it is: musterctl status ${proxyUnit}` }),
-      machines: proxies.map(({ machine }) => machine),
-    },
-  ];
+  return {
+    title: `No proxy serves ${shortList([...new Set(routes.map(({ host }) => host))])}`,
+    why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
+    ...(note === null && { remedy: `See how it is: musterctl status ${proxyUnit}` }),
+    machines: proxies.map(({ machine }) => machine),
+  };
 };
 
 export const findProxiesWithoutMusterd: CauseFinder = (evidence) =>
@@ -109,19 +107,17 @@ function certificatesThatAre(
   state: CertificateStatus['state'],
   routes: readonly RouteStatus[],
   title: string,
-): CauseFinding[] {
+): CauseFinding | [] {
   const byHost = new Map<string, CertificateStatus>();
   for (const { host, certificate } of routes)
     if (certificate?.state === state) byHost.set(host, certificate);
   if (byHost.size === 0) return [];
   const certificates = [...byHost.values()];
-  return [
-    {
-      title: `${title} ${shortList([...byHost.keys()])}`,
-      why: linesOf(certificates.flatMap(({ note }) => note ?? [])),
-      remedy: linesOf([...new Set(certificates.map(remedyFor))]),
-    },
-  ];
+  return {
+    title: `${title} ${shortList([...byHost.keys()])}`,
+    why: linesOf(certificates.flatMap(({ note }) => note ?? [])),
+    remedy: linesOf([...new Set(certificates.map(remedyFor))]),
+  };
 }
 
 function remedyFor({ source, credential, order }: CertificateStatus): string {

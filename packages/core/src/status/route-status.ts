@@ -56,15 +56,11 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   const proxy = findProxy(snapshot, names);
   const proxies =
     proxy?.entryMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
-  const uses = groupBy(
-    names
-      .flatMap((name) => routeHostRefsOf(snapshot, name))
-      .filter(({ source }) => source === 'unit'),
-    routeKey,
-  );
-  const copies = backendsByRoute(
-    [...snapshot.addresses.values()].flatMap((of) => [...of.values()]),
-  );
+  const refs = names.flatMap((name) => routeHostRefsOf(snapshot, name));
+  const stored = refs.filter(({ source }) => source === 'unit');
+  const uses = groupBy(stored, routeKey);
+  const addresses = [...snapshot.addresses.values()].flatMap((of) => [...of.values()]);
+  const copies = backendsByRoute(addresses);
   const findCertificate = certificateFinder(snapshot.credentials, now);
   const circumstances = { now, whyNoOrder: whyNoOrder(snapshot, proxies) };
   const records = [...snapshot.routes.values()].sort((a, b) => (a.host < b.host ? -1 : 1));

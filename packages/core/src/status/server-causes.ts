@@ -68,12 +68,7 @@ function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: 
 }
 
 /** Makes a finder that looks at each server's own report. */
-function inReports(
-  find: (
-    health: ServerHealth,
-    now: number,
-  ) => Pick<CauseFinding, 'title' | 'why' | 'remedy'> | null,
-): CauseFinder {
+function inReports(find: (health: ServerHealth, now: number) => CauseFinding | null): CauseFinder {
   return ({ survey, now }) =>
     (survey?.servers ?? []).flatMap(({ health }) => {
       const found = health && find(health, now);

@@ -7,19 +7,26 @@ import type { NonEmptyArray } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
-import type { Condition } from './condition.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { CauseFinder, CopyState } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
+/** The verb in the title of each condition's finding. */
+const verbs = {
+  failed: ['has failed', 'have failed'],
+  flapping: ['is flapping', 'are flapping'],
+  unhealthy: ['is unhealthy', 'are unhealthy'],
+  restarting: ['waits for a restart', 'wait for a restart'],
+  ended: ['has ended', 'have ended'],
+  unknown: ['has an unknown result', 'have an unknown result'],
+} as const;
+
 /**
  * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
- * @param verbs - the verb of the title, in the singular and the plural
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
  */
 export function finderForCondition(
-  condition: Condition,
-  verbs: Verbs,
+  condition: keyof typeof verbs,
   { isRefused = false } = {},
 ): CauseFinder {
   const isMeant = (copy: CopyState): boolean =>
@@ -35,7 +42,7 @@ export function finderForCondition(
       const isUndated = ['flapping', 'restarting', 'unhealthy'].includes(condition);
       return {
         subject,
-        title: `${clause(unit, units.length, verbs)} on ${shortList(machines, 2)}`,
+        title: `${clause(unit, units.length, verbs[condition])} on ${shortList(machines, 2)}`,
         why: explainFailure(first) ?? '',
         // Java ends with 128 + SIGTERM after an orderly stop.
         ...(first.exit?.status === 143 && {
@@ -50,15 +57,8 @@ export function finderForCondition(
     });
 }
 
-function failureKind({
-  unit,
-  condition,
-  problem,
-  loadState,
-  result,
-  exit,
-  check,
-}: CopyState): string {
+function failureKind(copy: CopyState): string {
+  const { unit, condition, problem, loadState, result, exit, check } = copy;
   if (condition === 'unhealthy') return check?.fault?.code ?? '';
   if (condition === 'flapping') return '';
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;

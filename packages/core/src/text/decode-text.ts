@@ -56,10 +56,8 @@ function undecodable(bytes: Uint8Array, encoding: Encoding): TextEncodingError {
   if (encoding !== 'utf-8') {
     const text = new TextDecoder(encoding).decode(bytes);
     const line = lineAt(text, Math.max(0, text.indexOf('\uFFFD')));
-    return new TextEncodingError(
-      line,
-      'it contains half a character of UTF-16: the file is damaged',
-    );
+    const reason = 'it contains half a character of UTF-16: the file is damaged';
+    return new TextEncodingError(line, reason);
   }
   let line = 1;
   for (let start = 0; start < bytes.length; line += 1) {
@@ -68,10 +66,8 @@ function undecodable(bytes: Uint8Array, encoding: Encoding): TextEncodingError {
     const wrong = decodeStrictly(part, 'utf-8') === null ? wrongByte(part) : null;
     if (wrong !== null) {
       const hex = wrong.toString(16).toUpperCase();
-      return new TextEncodingError(
-        line,
-        `the byte 0x${hex} is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8`,
-      );
+      const reason = `the byte 0x${hex} is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8`;
+      return new TextEncodingError(line, reason);
     }
     start += part.length + 1;
   }

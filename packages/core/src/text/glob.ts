@@ -11,10 +11,7 @@ export interface Glob {
 type Atom = string | ((character: string) => boolean);
 
 /** The part of a pattern between two stars. */
-interface Chunk {
-  readonly afterStar: boolean;
-  readonly atoms: readonly Atom[];
-}
+type Chunk = readonly Atom[];
 
 /**
  * Matches like Go's path.Match, which fleet used: `*`, `?`, `[a-z]`, `[^a-z]`, and `\` for quoting.
@@ -32,19 +29,11 @@ export function compileGlob(pattern: string): Glob {
   if (chunks === null) {
     return { pattern, literal: null, isMalformed: true, matches: () => false };
   }
-  const [only] = chunks;
-  const isLiteral =
-    only !== undefined && chunks.length === 1 && !only.afterStar && only.atoms.every(isString);
-  if (isLiteral) {
-    const literal = only.atoms.join('');
-    return { pattern, literal, isMalformed: false, matches: (name) => name === literal };
-  }
-  return {
-    pattern,
-    literal: null,
-    isMalformed: false,
-    matches: (name) => matchChunks(chunks, name),
-  };
+  const [first = []] = chunks;
+  const literal = chunks.length === 1 && first.every(isString) ? first.join('') : null;
+  const matches = (name: string): boolean =>
+    literal === null ? matchChunks(chunks, name) : name === literal;
+  return { pattern, literal, isMalformed: false, matches };
 }
 
 /** Returns a pattern that matches only this name. */
@@ -55,12 +44,12 @@ export function escapeGlob(name: string): string {
 /** Splits a pattern at its stars, or returns null if it is malformed. A chunk can be empty. */
 function parseGlob(pattern: string): Chunk[] | null {
   let atoms: Atom[] = [];
-  const chunks: Chunk[] = [{ afterStar: false, atoms }];
+  const chunks: Chunk[] = [atoms];
   for (let at = 0; at < pattern.length; at += 1) {
     const character = pattern[at] ?? '';
     if (character === '*') {
       atoms = [];
-      chunks.push({ afterStar: true, atoms });
+      chunks.push(atoms);
     } else if (character === '?') {
       atoms.push((c) => c !== '/');
     } else if (character === '[') {
@@ -88,12 +77,7 @@ function parseClass(pattern: string, start: number): { atom: Atom; end: number }
   while (ranges.length === 0 || pattern[at] !== ']') {
     const low = parseClassCharacter(pattern, at);
     if (low === null) return null;
-    at = low.next;
-    if (pattern[at] !== '-') {
-      ranges.push([low.character, low.character]);
-      continue;
-    }
-    const high = parseClassCharacter(pattern, at + 1);
+    const high = pattern[low.next] === '-' ? parseClassCharacter(pattern, low.next + 1) : low;
     if (high === null) return null;
     at = high.next;
     ranges.push([low.character, high.character]);
@@ -120,9 +104,9 @@ function parseClassCharacter(
  */
 function matchChunks(chunks: readonly Chunk[], name: string): boolean {
   let at = 0;
-  for (const [index, { afterStar, atoms }] of chunks.entries()) {
+  for (const [index, atoms] of chunks.entries()) {
     const isLast = index === chunks.length - 1;
-    const limit = afterStar ? endOfSegment(name, at) : at;
+    const limit = index > 0 ? endOfSegment(name, at) : at;
     let start = isLast ? Math.max(at, name.length - atoms.length) : at;
     while (start <= limit && !fits(atoms, name, start)) start += 1;
     if (start > limit || (isLast && start + atoms.length !== name.length)) return false;

@@ -79,10 +79,8 @@ export class JsonFields {
 
   /** Reads flags that are either true or absent, and returns those that are present. */
   marks<Name extends string>(...names: Name[]): Some<Name, true> {
-    return this.#optional(
-      names.filter((name) => this.isMarked(name)),
-      () => true as const,
-    );
+    const marked = names.filter((name) => this.isMarked(name));
+    return this.#optional(marked, () => true as const);
   }
 
   #optional<Name extends string, T>(names: Name[], read: (name: Name) => T): Some<Name, T> {

@@ -38,12 +38,7 @@ export function formatTimeSpan(ms: number): string {
   if (ms < 1_000) return ms === 0 ? '0' : `${ms}ms`;
   const words: string[] = [];
   let left = Math.round(ms / 1_000);
-  for (const [name, seconds] of [
-    ['d', 86_400],
-    ['h', 3_600],
-    ['min', 60],
-    ['s', 1],
-  ] as const) {
+  for (const [name, seconds] of Object.entries({ d: 86_400, h: 3_600, min: 60, s: 1 })) {
     const count = Math.floor(left / seconds);
     if (count > 0) words.push(`${count}${name}`);
     left -= count * seconds;

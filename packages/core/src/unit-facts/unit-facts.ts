@@ -3,13 +3,18 @@ import { withoutSandbox } from '../confinement/sandbox.ts';
 import { sourcesWithDigests, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
 import type { SourceWithDigest } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { isTrigger, triggeredCompanion } from '../options/companions.ts';
+import { triggeredCompanion } from '../options/companions.ts';
 import { readUnitNames } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { ResourceNeed } from '../options/resources.ts';
 import type { UnitRouting } from '../options/routing.ts';
-import { isOneshot, mayEndNormally } from '../options/service-type.ts';
+import {
+  isOneshot,
+  mayEndNormally,
+  timerDelays,
+  timerRepetitions,
+} from '../options/service-type.ts';
 import { localDataMounts } from '../options/sticky.ts';
 import { runtimeOptionsHash } from '../unit-file/compare.ts';
 import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
@@ -18,22 +23,7 @@ import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
 /** The properties of a unit file that can only be had by parsing it. */
-interface Reading {
-  readonly requirements: Requirements;
-  readonly credentials: readonly NamedCredential[];
-  readonly trees: readonly SourceWithDigest[];
-  readonly data: readonly string[];
-  readonly jobContent: string | null;
-  readonly ownContent: string | null;
-  readonly endsWhenDone: boolean;
-  readonly after: readonly string[];
-  readonly before: readonly string[];
-  readonly triggered: string | null;
-  readonly stoppedBy: readonly string[];
-  readonly stops: readonly string[];
-  readonly boundTo: readonly string[];
-  readonly isDelay: boolean;
-}
+type Reading = Readonly<ReturnType<typeof read>>;
 
 /** Parsed facts by hash and unit name. The cache is cleared when it is full. */
 type Cache = Map<string, Reading>;
@@ -218,18 +208,10 @@ export class UnitFacts {
 }
 
 const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf', 'StopPropagatedFrom'];
-const delays = ['OnBootSec', 'OnStartupSec', 'OnActiveSec'];
-const repetitions = [
-  'OnCalendar',
-  'OnUnitActiveSec',
-  'OnUnitInactiveSec',
-  'OnClockChange',
-  'OnTimezoneChange',
-];
 
-function read(name: string, text: string): Reading {
+function read(name: string, text: string) {
   const file = tryParseUnitFile(text) ?? { options: [] };
-  const unitsIn = (option: string): string[] =>
+  const unitsIn = (option: string): readonly string[] =>
     optionValues(file, 'Unit', option).flatMap((value) =>
       expandSpecifiers(value, name).split(/\s+/),
     );
@@ -248,10 +230,10 @@ function read(name: string, text: string): Reading {
     endsWhenDone: mayEndNormally(file),
     after: unitsIn('After'),
     before: unitsIn('Before'),
-    triggered: isTrigger(name) ? (triggeredCompanion(file, name)?.unit ?? null) : null,
+    triggered: triggeredCompanion(file, name)?.unit ?? null,
     stoppedBy: readUnitNames(file, name, 'Unit', bindings),
     stops: readUnitNames(file, name, 'Unit', ['PropagatesStopTo']),
     boundTo: readUnitNames(file, name, 'Unit', ['BindsTo']),
-    isDelay: delays.some(isInTimer) && !repetitions.some(isInTimer),
+    isDelay: timerDelays.some(isInTimer) && !timerRepetitions.some(isInTimer),
   };
 }

@@ -76,11 +76,8 @@ function words(file: UnitFile, option: string): string[] {
 }
 
 function otherOptions(file: UnitFile): string[] {
-  const unknown = new Set(
-    file.options
-      .filter((option) => option.section === section && !known.some((k) => k === option.name))
-      .map((option) => option.name),
-  );
+  const names = file.options.filter((option) => option.section === section).map(({ name }) => name);
+  const unknown = [...new Set(names)].filter((name) => !known.some((each) => each === name));
   return [
     ...firstFewSentences(
       words(file, 'Also'),
@@ -91,7 +88,7 @@ function otherOptions(file: UnitFile): string[] {
       (instance) => `DefaultInstance=${instance} has no effect: muster does not run templates`,
     ),
     ...firstFewSentences(
-      [...unknown],
+      unknown,
       (option) =>
         `${option} in [${section}] has no effect; the nearest known option is ${closestWord(option, known)}`,
     ),
@@ -155,7 +152,7 @@ function aliasLink(given: string, name: string): InstallLink | string | null {
   const own = parseUnitName(name);
   const other = parseUnitName(given);
   if (other.type !== own.type) return `the alias of a .${own.type} unit has to end in .${own.type}`;
-  if (!typesWithAliases.has(own.type)) return `a .${own.type} unit cannot have an alias`;
+  if (!typesWithAliases.includes(own.type)) return `a .${own.type} unit cannot have an alias`;
   // Like in systemd, `Alias=other@.service` in web@1.service means other@1.service.
   const alias =
     other.isTemplate && own.instance !== null
@@ -168,11 +165,4 @@ function aliasLink(given: string, name: string): InstallLink | string | null {
   return reservedNameProblem(alias) ?? { path: alias, target: name, alias };
 }
 
-const typesWithAliases: ReadonlySet<string> = new Set([
-  'device',
-  'path',
-  'service',
-  'socket',
-  'target',
-  'timer',
-]);
+const typesWithAliases = ['device', 'path', 'service', 'socket', 'target', 'timer'];

@@ -13,10 +13,8 @@ export function manualJobWarnings(file: UnitFile): string[] {
   const overruled = refuseManualOptions(file).map(
     (option) => `${option}= has no effect: muster has to start and stop the unit itself`,
   );
-  const unneeded = isSystemdTrue(lastOption(file, 'Unit', 'StopWhenUnneeded'))
-    ? [
-        'with StopWhenUnneeded= systemd stops the unit right after its start, unless another unit on the machine needs it: load it instead of starting it',
-      ]
-    : [];
-  return [...overruled, ...unneeded];
+  if (!isSystemdTrue(lastOption(file, 'Unit', 'StopWhenUnneeded'))) return overruled;
+  const unneeded =
+    'with StopWhenUnneeded= systemd stops the unit right after its start, unless another unit on the machine needs it: load it instead of starting it';
+  return [...overruled, unneeded];
 }

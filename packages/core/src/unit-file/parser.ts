@@ -22,7 +22,6 @@ export interface UnitFile {
 interface LogicalLine {
   /** The number of the first physical line, counted from 1. */
   readonly line: number;
-  readonly lastLine: number;
   readonly text: string;
 }
 
@@ -52,10 +51,8 @@ export function* optionsWithLineNumbers(
     if (logical.text.startsWith('[')) {
       section = parseSectionHeader(logical);
     } else if (section === null) {
-      throw new UnitFileSyntaxError(
-        logical.line,
-        `${excerpt(logical.text)} stands before the first section`,
-      );
+      const reason = `${excerpt(logical.text)} stands before the first section`;
+      throw new UnitFileSyntaxError(logical.line, reason);
     } else {
       const { name, value } = parseAssignment(logical);
       size += optionSize({ name, value });
@@ -68,10 +65,8 @@ export function* optionsWithLineNumbers(
 /** Stops parsing at twice the limit. Below that, `checkUnitFile` can report the actual size. */
 function refuseFarTooLarge(size: number, line: number): void {
   if (size <= 2 * maxUnitFileBytes) return;
-  throw new UnitFileSyntaxError(
-    line,
-    `the unit file is too large; the maximum is ${maxUnitFileBytes} bytes without comments`,
-  );
+  const reason = `the unit file is too large; the maximum is ${maxUnitFileBytes} bytes without comments`;
+  throw new UnitFileSyntaxError(line, reason);
 }
 
 /** Returns the normalised text. This is what muster hashes, stores, shows and gives to systemd. */
@@ -181,23 +176,18 @@ function* logicalLine(parts: readonly string[], line: number, lastLine: number) 
   if (endsInBackslash(text)) {
     throw new UnitFileSyntaxError(lastLine, 'there is white space after the backslash at its end');
   }
-  yield { line, lastLine, text };
+  yield { line, text };
 }
 
 function checkedLine(raw: string, line: number): string {
   const text = raw.endsWith('\r') ? raw.slice(0, -1) : raw;
   if (text.includes('\0')) throw new UnitFileSyntaxError(line, 'it contains a NUL byte');
-  if (!isWellFormed(text)) throw new UnitFileSyntaxError(line, 'it contains half a character');
+  // Half of a surrogate pair cannot be encoded in UTF-8. It would change when the file is written.
+  if (/\p{Surrogate}/u.test(text))
+    throw new UnitFileSyntaxError(line, 'it contains half a character');
   // For systemd a lone carriage return ends the line.
   if (text.includes('\r')) throw new UnitFileSyntaxError(line, 'it contains a carriage return');
   return text;
-}
-
-/**
- * Half of a surrogate pair cannot be encoded in UTF-8. It would change when the file is written.
- */
-function isWellFormed(text: string): boolean {
-  return !/\p{Surrogate}/u.test(text);
 }
 
 function parseSectionHeader({ line, text }: LogicalLine): string {
@@ -223,10 +213,8 @@ function parseAssignment({ line, text }: LogicalLine): { name: string; value: st
   const name = trimBlanks(text.slice(0, equals));
   if (name === '') throw new UnitFileSyntaxError(line, `${excerpt(text)} has no name before "="`);
   if (/\s/.test(name)) {
-    throw new UnitFileSyntaxError(
-      line,
-      `${excerpt(name)} is not an option name: it contains white space (is a backslash missing at the end of the line above?)`,
-    );
+    const reason = `${excerpt(name)} is not an option name: it contains white space (is a backslash missing at the end of the line above?)`;
+    throw new UnitFileSyntaxError(line, reason);
   }
   return { name, value: trimBlanks(text.slice(equals + 1)) };
 }

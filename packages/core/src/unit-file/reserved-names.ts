@@ -24,25 +24,11 @@ const reservedPrefixes: readonly (readonly [prefix: string, owner: string])[] = 
   ['musterd-', 'muster'],
 ];
 
-/** Reserved names and their owners, for any unit type. Instances match up to the `@`. */
-const reservedStems: ReadonlyMap<string, string> = new Map([
-  ['dbus', 'D-Bus'],
-  ['dbus-broker', 'D-Bus'],
-  ['-', 'systemd'],
-  ['init', 'systemd'],
-  ['syslog', 'systemd'],
-  ['emergency', 'systemd'],
-  ['rescue', 'systemd'],
-  ['debug-shell', 'systemd'],
-  ['getty@', 'systemd'],
-  ['autovt@', 'systemd'],
-  ['serial-getty@', 'systemd'],
-  ['container-getty@', 'systemd'],
-  ['console-getty', 'systemd'],
-  ['user@', 'systemd'],
-  ['user-runtime-dir@', 'systemd'],
-  ['modprobe@', 'systemd'],
-]);
+/** Names that belong to systemd, for any unit type. Instances match up to the `@`. */
+const systemdStems: ReadonlySet<string> = new Set(
+  `- init syslog emergency rescue debug-shell getty@ autovt@ serial-getty@ container-getty@
+  console-getty user@ user-runtime-dir@ modprobe@`.split(/\s+/),
+);
 
 const systemdSlices = /^(?:system|user|machine|init)(?:-.*)?$/s;
 
@@ -62,8 +48,8 @@ function ownerOf(name: string): string | null {
     if (`${stem}.`.startsWith(reserved)) return owner;
   }
   const key = instance === null ? stem : `${prefix}@`;
-  const owner = reservedStems.get(key);
-  if (owner !== undefined) return owner;
+  if (key === 'dbus' || key === 'dbus-broker') return 'D-Bus';
+  if (systemdStems.has(key)) return 'systemd';
   if (type === 'target' && systemdTargets.has(key)) return 'systemd';
   if (type === 'slice' && systemdSlices.test(stem)) return 'systemd';
   return null;

@@ -98,6 +98,12 @@ export function expandSpecifiers(value: string, name: string): string {
   return value.replace(/%[nNpi%]/g, (specifier) => replacements[specifier] ?? specifier);
 }
 
+/** Returns the section of a unit type's own options, like `Timer`, or null if it has none. */
+export function sectionOfType(type: string): string | null {
+  const hasSection = /^(?:automount|mount|path|service|slice|socket|swap|timer)$/.test(type);
+  return hasSection ? type.charAt(0).toUpperCase() + type.slice(1) : null;
+}
+
 export function isUnitType(type: string): type is UnitType {
   return unitTypes.some((known) => known === type);
 }

@@ -41,11 +41,7 @@ export function updateGroupOf(records: Records, machine: Machine): string {
   return valueOf(records, machine, updateGroupKey) ?? defaultUpdateGroup;
 }
 
-function valueOf(
-  { settings }: Records,
-  { id, metadata }: Machine,
-  key: string,
-): string | undefined {
-  const sources = [settings.get(id)?.metadata ?? {}, metadata];
+function valueOf({ settings }: Records, machine: Machine, key: string): string | undefined {
+  const sources = [settings.get(machine.id)?.metadata ?? {}, machine.metadata];
   return sources.find((each) => Object.hasOwn(each, key))?.[key] ?? undefined;
 }

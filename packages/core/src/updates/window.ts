@@ -34,13 +34,8 @@ export function parseUpdateWindow(text: string): UpdateWindow | string {
   const offsetAt = offsetsOf(timeZone);
   if (offsetAt === null)
     return 'its time zone is not known; `timedatectl list-timezones` has the names';
-  return {
-    days,
-    opensMs: (Number(hour) * 60 + Number(minute)) * minuteMs,
-    lengthMs,
-    timeZone,
-    offsetAt,
-  };
+  const opensMs = (Number(hour) * 60 + Number(minute)) * minuteMs;
+  return { days, opensMs, lengthMs, timeZone, offsetAt };
 }
 
 /** Returns the period that is open at this time, or else the next one. */
@@ -119,11 +114,8 @@ export function windowState(group: UpdateGroup, at: number): WindowState {
   const period = windowPeriodAt(window, at);
   const isOpen = period.start <= at;
   const end = isOpen ? period.end : period.start;
-  const state = {
-    isOpen,
-    period,
-    text: `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`,
-  };
+  const text = `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`;
+  const state = { isOpen, period, text };
   known.set(group, { start: at, end, state });
   return state;
 }

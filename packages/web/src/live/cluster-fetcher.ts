@@ -63,7 +63,14 @@ export class ClusterFetcher {
       fetchIfKnown<ClusterResponses['causes']>(`v1/causes${query}`, null),
       this.#readUpdates(query),
     ]);
-    if (others !== null) this.#takeOthers(...others);
+    if (others !== null) {
+      const [units, machines] = others;
+      this.#others = {
+        units: this.#units.apply(units, units.units),
+        machines: this.#machines.apply(machines, machines.machines),
+      };
+      this.#othersDueAt = performance.now() + othersMaxAgeMs;
+    }
     this.revision = Math.min(
       ...[this.#units, this.#machines, states, summary].map((each) => each.revision),
     );
@@ -79,14 +86,6 @@ export class ClusterFetcher {
     };
   }
 
-  #takeOthers(units: UnitsBody, machines: MachinesBody): void {
-    this.#others = {
-      units: this.#units.apply(units, units.units),
-      machines: this.#machines.apply(machines, machines.machines),
-    };
-    this.#othersDueAt = performance.now() + othersMaxAgeMs;
-  }
-
   async #readUpdates(query: string): Promise<ClusterResponses['updates']> {
     if (performance.now() < this.#updatesDueAt) return this.#updates;
     this.#updatesDueAt = Infinity;
@@ -97,11 +96,9 @@ export class ClusterFetcher {
       throw error;
     }
     const isBusy = this.#updates.machines.some(({ task }) => task === 'reboot');
+    const dueAt = performance.now() + updatesMaxAgeMs[isBusy ? 'busy' : 'idle'];
     // Take the minimum, because an event may have invalidated the cache during the request.
-    this.#updatesDueAt = Math.min(
-      this.#updatesDueAt,
-      performance.now() + updatesMaxAgeMs[isBusy ? 'busy' : 'idle'],
-    );
+    this.#updatesDueAt = Math.min(this.#updatesDueAt, dueAt);
     return this.#updates;
   }
 }

@@ -1,3 +1,4 @@
+import { Mutex } from '@muster/core/browser';
 import { parseJournalLine } from '../model/journal-line.ts';
 import type { JournalLine } from '../model/journal-line.ts';
 import { maxTextLength } from '../model/text.ts';
@@ -19,7 +20,7 @@ export async function* readJournal(
     yield lines.map(parseJournalLine);
 }
 
-let queue: Promise<unknown> = Promise.resolve();
+const queue = new Mutex();
 
 /**
  * Returns the last journal line that the unit itself wrote, or null. These requests are serialized,
@@ -29,7 +30,7 @@ export function fetchLastLogLine(
   source: JournalSource,
   unwanted: AbortSignal,
 ): Promise<string | null> {
-  const mine = queue.then(async () => {
+  return queue.run(async () => {
     let last: string | null = null;
     if (unwanted.aborted) return last;
     for await (const lines of readJournal(source, 'lines=30', AbortSignal.timeout(10_000))) {
@@ -37,6 +38,4 @@ export function fetchLastLogLine(
     }
     return last;
   });
-  queue = mine.catch(() => {});
-  return mine;
 }

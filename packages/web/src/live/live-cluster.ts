@@ -70,10 +70,8 @@ export class LiveCluster {
       this.#draw();
       // Pause as long as the refresh took, so that a slow musterd has time for other work.
       const tookMs = performance.now() - begun;
-      const restMs = Math.max(
-        minIntervalMs - tookMs,
-        isFirst ? 0 : Math.min(tookMs, pollMs.withoutStream),
-      );
+      const leastRestMs = isFirst ? 0 : Math.min(tookMs, pollMs.withoutStream);
+      const restMs = Math.max(minIntervalMs - tookMs, leastRestMs);
       await Promise.all([sleep(restMs), sleep(this.#pollMs(), this.#wake.signal)]);
     }
     this.#closeLog();

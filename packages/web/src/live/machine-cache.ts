@@ -45,10 +45,8 @@ export class MachineCache {
     } catch {
       // If the search fails, the machines are shown without their metadata.
     }
-    return (
-      ends.reverse().filter((end) => unknown.includes(end.machine ?? '') && this.takeEvent(end))
-        .length > 0
-    );
+    const wanted = ends.reverse().filter((end) => unknown.includes(end.machine ?? ''));
+    return wanted.map((end) => this.takeEvent(end)).includes(true);
   }
 
   #forget(id: string): boolean {

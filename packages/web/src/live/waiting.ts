@@ -1,15 +1,8 @@
+import { realTimer } from '@muster/core/browser';
+
 /** Resolves after the time, or at once when the signal aborts. */
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal?.addEventListener('abort', end);
-    if (signal?.aborted) end();
-  });
+export function sleep(ms: number, signal = new AbortController().signal): Promise<void> {
+  return realTimer.sleep(ms, signal);
 }
 
 /**

@@ -31,17 +31,8 @@ const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 /** Converts an API event. `arrival` is when it was received, or null if it is from history. */
 export function toEventEntry(event: EventBody, arrival: number | null): EventEntry {
   const { id, revision, time, unit, machine } = event;
-  return {
-    id,
-    revision,
-    time,
-    unit,
-    machine,
-    text: textOf(event),
-    kind: kindOf(event),
-    what: whatOf(event),
-    at: time ?? arrival,
-  };
+  const described = { text: textOf(event), kind: kindOf(event), what: whatOf(event) };
+  return { id, revision, time, unit, machine, ...described, at: time ?? arrival };
 }
 
 /** Rewrites machine events without the host name, because the page shows ids as host names. */

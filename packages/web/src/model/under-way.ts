@@ -45,6 +45,9 @@ function* updates(cluster: Cluster): Generator<Work> {
       const there = byState.get(state);
       return there && `${formatNumber(there.length)} ${state === 'updated' ? 'current' : state}`;
     });
+    const next = waiting
+      .slice(0, 1)
+      .map((row) => ({ ...osUpdateStep(row), state: 'is next', since: null }));
     yield {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
       counts: joinWithDots(
@@ -52,12 +55,7 @@ function* updates(cluster: Cluster): Generator<Work> {
         group?.paused && `paused by ${group.paused.by}`,
         group?.window && group.windowState,
       ),
-      steps: [
-        ...busy.map(osUpdateStep),
-        ...waiting
-          .slice(0, 1)
-          .map((row) => ({ ...osUpdateStep(row), state: 'is next', since: null })),
-      ],
+      steps: [...busy.map(osUpdateStep), ...next],
     };
   }
 }
@@ -71,13 +69,8 @@ function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster)
 
 export function osUpdateStep(row: UpdateRow): OperationStep {
   const { machine, state, since, why, problem } = row;
-  const step = {
-    subject: machine,
-    state,
-    since,
-    why: problem ?? why,
-    isWaiting: state === 'waiting',
-  };
+  const isWaiting = state === 'waiting';
+  const step = { subject: machine, state, since, why: problem ?? why, isWaiting };
   return state === 'draining' ? { ...step, progress: row } : step;
 }
 

@@ -1,5 +1,6 @@
 import type { Copy } from '../model/cluster.ts';
 import { isProblem } from '../model/status.ts';
+import type { Status } from '../model/status.ts';
 import { Age, LinkedText, StatusIcon, Text } from './text.tsx';
 
 /** Shows systemd's state of a copy, with its time and reason. */
@@ -24,21 +25,20 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
   );
 }
 
-export function CopyRow({
-  copy,
-  name,
-  href,
-}: {
-  copy: Copy;
-  name: string;
-  href: string | undefined;
-}) {
+/** The status icon and the name at the start of a row, as a link. */
+export function RowLink(props: { status: Status; name: string; href: string | undefined }) {
+  return (
+    <a class="name" href={props.href}>
+      <StatusIcon of={props.status} />
+      <Text of={props.name} limit={256} />
+    </a>
+  );
+}
+
+export function CopyRow({ copy, ...link }: { copy: Copy; name: string; href: string | undefined }) {
   return (
     <div class="row" data-row>
-      <a class="name" href={href}>
-        <StatusIcon of={copy.status} />
-        <Text of={name} limit={256} />
-      </a>
+      <RowLink status={copy.status} {...link} />
       <CopyState of={copy} />
     </div>
   );

@@ -1,6 +1,5 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { loadFromStorage, saveToStorage } from '../live/storage.ts';
-import type { Status } from '../model/status.ts';
 import { showShortcutsDialog } from './keys.tsx';
 import { getUrlParam, parseUrlHash, searchHref, setParam } from './url-hash.ts';
 
@@ -11,18 +10,10 @@ const tabs = [
   ['routes', 'Routes'],
 ] as const;
 
-const marks = { live: 'up', asking: 'changing', offline: 'failed' } satisfies Record<
-  string,
-  Status
->;
+const marks = { live: 'up', asking: 'changing', offline: 'failed' } as const;
 
-export function Header({
-  contact,
-  hasRoutes,
-}: {
-  contact: keyof typeof marks;
-  hasRoutes: boolean;
-}) {
+export function Header(props: { contact: keyof typeof marks; hasRoutes: boolean }) {
+  const { contact, hasRoutes } = props;
   const { view } = parseUrlHash();
   const shown = tabs.filter(([name]) => hasRoutes || name !== 'routes');
   return (

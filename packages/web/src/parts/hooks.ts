@@ -1,7 +1,7 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { EventLog } from '../live/event-log.ts';
-import { messageOf } from '../live/requests.ts';
+import { messageOf, requestJson } from '../live/requests.ts';
 import type { UserRights } from '../live/requests.ts';
 import { sleep, whileVisible } from '../live/waiting.ts';
 import type { Cluster } from '../model/cluster.ts';
@@ -42,6 +42,11 @@ export function usePolling<T>(
     [key],
   );
   return answer;
+}
+
+/** Like `usePolling`, for a GET request. */
+export function usePolledJson<T>(path: string, key: string, everyMs: number) {
+  return usePolling(() => requestJson<T>(path), key, everyMs);
 }
 
 export function useRightsOnUnit(unit: string | undefined): UserRights {

@@ -27,10 +27,8 @@ interface Props {
 }
 
 function isLit({ machine, words }: Props, unit = ''): boolean {
-  return (
-    words.length === 0 ||
-    words.some((word) => `${machine.name} ${unit}`.toLowerCase().includes(word))
-  );
+  if (words.length === 0) return true;
+  return words.some((word) => `${machine.name} ${unit}`.toLowerCase().includes(word));
 }
 
 function classesOf(props: Props): string {
@@ -101,10 +99,8 @@ export function MachineSquares({ columns, ...props }: Props & { columns: number 
   const paths = new Map<string, string>();
   for (const [index, { unit, status }] of copies.entries()) {
     const kind = isLit(props, unit) ? status : `${status} dim`;
-    paths.set(
-      kind,
-      `${paths.get(kind) ?? ''}M${(index % columns) * 10} ${Math.floor(index / columns) * 10}${shapes[status]}`,
-    );
+    const corner = `M${(index % columns) * 10} ${Math.floor(index / columns) * 10}`;
+    paths.set(kind, (paths.get(kind) ?? '') + corner + shapes[status]);
   }
   const copyAt = ({ clientX, clientY, currentTarget }: MouseEvent & { currentTarget: Element }) => {
     const { left, top, width } = currentTarget.getBoundingClientRect();

@@ -51,11 +51,7 @@ export function EventsPerMinuteChart({
 }
 
 function countByMinute(entries: readonly EventEntry[], now: number) {
-  const bars = Array.from({ length: 60 }, (_, index) => ({
-    minute: now - 59 + index,
-    all: 0,
-    wrong: 0,
-  }));
+  const bars = Array.from({ length: 60 }, (_, i) => ({ minute: now - 59 + i, all: 0, wrong: 0 }));
   for (const { at, kind } of entries) {
     // Clamp to the current minute, because a machine's clock can be ahead of the browser's.
     const bar = bars[59 - Math.max(0, now - epochMinuteOf(at))];

@@ -32,22 +32,16 @@ export function ClusterMap({ light }: { light: string }) {
   const picture = useMemo(() => {
     if (room.width === 0) return null;
     const words = splitSearchWords(light);
-    const areas = groupMachinesByLocation([...cluster.machines.values()]);
+    const all = [...cluster.machines.values()];
+    const areas = groupMachinesByLocation(all);
     const { cell, across } = fitMachineCells(areas, room.width, room.height);
-    const columns = Math.max(
-      12,
-      Math.ceil(Math.sqrt((2 * cluster.units.size) / cluster.machines.size)),
-    );
-    const letters = Math.min(
-      20,
-      Math.max(...[...cluster.machines.values()].map(({ name }) => name.length)),
-    );
+    const columns = Math.max(12, Math.ceil(Math.sqrt((2 * cluster.units.size) / all.length)));
+    const letters = Math.min(20, Math.max(...all.map(({ name }) => name.length)));
     const tile = (machine: Machine) => {
-      if (density === 'names')
-        return <MachineUnitNames key={machine.id} machine={machine} words={words} />;
-      if (density === 'cells')
-        return <MachineCell key={machine.id} machine={machine} words={words} />;
-      return <MachineSquares key={machine.id} machine={machine} words={words} columns={columns} />;
+      const props = { machine, words };
+      if (density === 'names') return <MachineUnitNames key={machine.id} {...props} />;
+      if (density === 'cells') return <MachineCell key={machine.id} {...props} />;
+      return <MachineSquares key={machine.id} {...props} columns={columns} />;
     };
     return (
       <div

@@ -1,11 +1,8 @@
 import type { OperationStep } from '../model/under-way.ts';
 import { Age, LinkedText } from './text.tsx';
 
-export function OperationStepCard({
-  step: { subject, state, since, why, progress, isWaiting },
-}: {
-  step: OperationStep;
-}) {
+export function OperationStepCard({ step }: { step: OperationStep }) {
+  const { subject, state, since, why, progress, isWaiting } = step;
   return (
     <div class={isWaiting ? 'step waiting' : 'step'} data-row>
       <b>

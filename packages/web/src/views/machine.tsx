@@ -1,6 +1,5 @@
 import { useMemo } from 'preact/hooks';
 import type { MachineBody, MachineUsageBody } from '@muster/protocol';
-import { requestJson } from '../live/requests.ts';
 import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
@@ -16,7 +15,7 @@ import { drainSteps, osUpdateStep } from '../model/under-way.ts';
 import { ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
-import { usePage, usePolling } from '../parts/hooks.ts';
+import { usePage, usePolledJson } from '../parts/hooks.ts';
 import { OperationStepCard } from '../parts/step-card.tsx';
 import { ErrorMessage, Text } from '../parts/text.tsx';
 import { unitHref } from '../parts/url-hash.ts';
@@ -91,19 +90,14 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
   const { task, cordon, awaySince } = body ?? {};
   if (task?.state === 'drained')
     steps.push({ subject: id, state: `was drained by ${task.origin.by}`, since: task.since });
-  if (cordon)
-    steps.push({
-      subject: id,
-      state: `was cordoned by ${cordon.origin.by}`,
-      why: cordon.reason ?? null,
-    });
-  if (awaySince)
-    steps.push({
-      subject: id,
-      state: 'is away',
-      since: awaySince,
-      why: 'Its musterd was stopped. These are the last states that it reported.',
-    });
+  if (cordon) {
+    const { origin, reason = null } = cordon;
+    steps.push({ subject: id, state: `was cordoned by ${origin.by}`, why: reason });
+  }
+  if (awaySince) {
+    const why = 'Its musterd was stopped. These are the last states that it reported.';
+    steps.push({ subject: id, state: 'is away', since: awaySince, why });
+  }
   return (
     <div class="steps">
       {steps.map((step) => (
@@ -114,11 +108,7 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
 }
 
 function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) {
-  const { value, problem } = usePolling(
-    () => requestJson<MachineUsageBody>(`v1/machines/${id}/use`),
-    id,
-    5000,
-  );
+  const { value, problem } = usePolledJson<MachineUsageBody>(`v1/machines/${id}/use`, id, 5000);
   const gauge = (
     title: string,
     resource: 'cpus' | 'memoryBytes',

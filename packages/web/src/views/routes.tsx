@@ -1,7 +1,6 @@
 import { useRef, useState } from 'preact/hooks';
 import { shortList } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
-import { requestJson } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import { isProblem, problemsFirst, statusByProxyState, statusOfRoute } from '../model/status.ts';
 import type { Route, Status } from '../model/status.ts';
@@ -14,7 +13,8 @@ import {
   splitSearchWords,
 } from '../model/text.ts';
 import { SearchField, ShowMoreList } from '../parts/controls.tsx';
-import { usePage, usePolling } from '../parts/hooks.ts';
+import { RowLink } from '../parts/copy-row.tsx';
+import { usePage, usePolledJson } from '../parts/hooks.ts';
 import { ErrorMessage, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
 import { getUrlParam, unitHref } from '../parts/url-hash.ts';
 
@@ -34,11 +34,7 @@ export function RoutesView() {
 function AllRoutes() {
   // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody>();
-  const { value = last.current, problem } = usePolling(
-    () => requestJson<RoutesBody>('v1/routes'),
-    '',
-    everyMs,
-  );
+  const { value = last.current, problem } = usePolledJson<RoutesBody>('v1/routes', '', everyMs);
   last.current = value;
   if (value === undefined) return <ErrorMessage of={problem} />;
   const { routes, proxies, note } = value;
@@ -113,12 +109,10 @@ function RouteCopy({ of }: { of: Route['copies'][number] }) {
   const copies = usePage().cluster.units.get(unit)?.copies;
   const own = copies?.find((copy) => copy.machine === machine)?.status ?? 'changing';
   const mark = isUp ? 'up' : 'changing';
+  const status = isProblem(own) ? own : mark;
   return (
     <div class="row" data-row>
-      <a class="name" href={unitHref(unit, machine)}>
-        <StatusIcon of={isProblem(own) ? own : mark} />
-        <Text of={shortUnitName(unit)} />
-      </a>
+      <RowLink status={status} name={shortUnitName(unit)} href={unitHref(unit, machine)} />
       <span class="quiet">{getsRequests ? 'gets requests' : 'gets no requests'}</span>
       <LinkedText of={machine} />
       <Text of={`${address.includes(':') ? `[${address}]` : address}:${port ?? 'auto'}`} />

@@ -1,7 +1,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { groupBy, shortList } from '@muster/core/browser';
 import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
-import { requestJson, unitApiPath } from '../live/requests.ts';
+import { unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
@@ -16,7 +16,7 @@ import {
 import { SearchField, ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
-import { usePage, usePolling, useRightsOnUnit } from '../parts/hooks.ts';
+import { usePage, usePolledJson, useRightsOnUnit } from '../parts/hooks.ts';
 import { Journal } from '../parts/journal.tsx';
 import { ErrorMessage, LinkedText, Text } from '../parts/text.tsx';
 import { UnitButtons } from '../parts/unit-buttons.tsx';
@@ -76,9 +76,8 @@ export function UnitView({ name }: { name: string }) {
   );
 }
 
-function summaryOf({
-  body: { name, description, desiredState, isGlobal, project, origin },
-}: Unit): string {
+function summaryOf({ body }: Unit): string {
+  const { name, description, desiredState, isGlobal, project, origin } = body;
   return joinWithDots(
     description && sanitizeText(description, 200).replace(/%i/gi, instanceOf(name)),
     wishes[desiredState],
@@ -136,12 +135,10 @@ const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], 
 
 function WhyHere({ unit: { body, status } }: { unit: Unit }) {
   const key = `${body.revision} ${status} ${body.machines.length} ${body.machines[0]?.machine}`;
-  const { value, problem } = usePolling(
-    () => requestJson<ExplanationBody>(`${unitApiPath(body.name)}/explanation`),
-    key,
-    15_000,
-  );
+  const path = `${unitApiPath(body.name)}/explanation`;
+  const { value, problem } = usePolledJson<ExplanationBody>(path, key, 15_000);
   const order = Object.keys(verdicts);
+  const machineOf = ({ machine }: { machine: string }): string => machine;
   const lines = [
     ...groupBy(value?.machines ?? [], ({ verdict, reason }) => `${verdict} ${reason}`).values(),
   ];
@@ -160,12 +157,7 @@ function WhyHere({ unit: { body, status } }: { unit: Unit }) {
         <ShowMoreList items={lines} first={6}>
           {(same) => (
             <div class="row" data-row>
-              <LinkedText
-                of={shortList(
-                  same.map(({ machine }) => machine),
-                  2,
-                )}
-              />
+              <LinkedText of={shortList(same.map(machineOf), 2)} />
               <span class="quiet">
                 <LinkedText of={joinWithDots(verdicts[same[0].verdict], same[0].reason)} />
               </span>
@@ -189,11 +181,8 @@ function FileSection({ unit }: { unit: Unit }) {
 }
 
 function FileText({ unit: { body } }: { unit: Unit }) {
-  const { value, problem } = usePolling(
-    () => requestJson<UnitDetailBody>(unitApiPath(body.name)),
-    body.hash,
-    60_000,
-  );
+  const path = unitApiPath(body.name);
+  const { value, problem } = usePolledJson<UnitDetailBody>(path, body.hash, 60_000);
   return value ? (
     <pre>
       <Text of={value.file ?? 'It is missing in etcd.'} limit={100_000} />

@@ -24,7 +24,7 @@ import {
   templateOrUnitName,
 } from '../model/text.ts';
 import { FilterButtons, selectedFilter, ShowMoreList } from '../parts/controls.tsx';
-import { CopyState } from '../parts/copy-row.tsx';
+import { CopyState, RowLink } from '../parts/copy-row.tsx';
 import { usePage } from '../parts/hooks.ts';
 import { LinkedText, StatusIcon, Text } from '../parts/text.tsx';
 import { getUrlParam, machineHref, unitHref } from '../parts/url-hash.ts';
@@ -74,11 +74,8 @@ export function UnitsView() {
 /** Returns the matching units for each status filter. Templates with instances are hidden. */
 function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]> {
   const units = [...cluster.units.values()];
-  const inUse = new Set(
-    units.flatMap(({ body: { name } }) =>
-      templateOrUnitName(name) === name ? [] : templateOrUnitName(name),
-    ),
-  );
+  const instances = [...cluster.units.keys()].filter((name) => templateOrUnitName(name) !== name);
+  const inUse = new Set(instances.map(templateOrUnitName));
   const textOf = ({ body, copies }: Unit): string =>
     `${body.name} ${body.description ?? ''} ${copies.map(({ machine }) => machineName(cluster, machine)).join(' ')}`;
   const found = units.filter(
@@ -139,10 +136,7 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
   const [first] = copies;
   return (
     <div class="row" data-row>
-      <a class="name" href={unitHref(body.name)}>
-        <StatusIcon of={status} />
-        <Text of={shortUnitName(body.name)} />
-      </a>
+      <RowLink status={status} name={shortUnitName(body.name)} href={unitHref(body.name)} />
       {copies.length > 1 ? <StatusBar of={copies} /> : first && <CopyState of={first} />}
       {!first && (
         <span class="quiet">
@@ -157,13 +151,8 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
   );
 }
 
-function GroupRow({
-  group: { name, units, status },
-  startsOpen,
-}: {
-  group: Group;
-  startsOpen: boolean;
-}) {
+function GroupRow({ group, startsOpen }: { group: Group; startsOpen: boolean }) {
+  const { name, units, status } = group;
   const [isOpen, setOpen] = useState(startsOpen);
   const shown = useMemo(
     () =>
