@@ -45,39 +45,33 @@ async function main(): Promise<void> {
 /** Prints an error. @returns the exit status for it */
 function reportError(error: unknown, terminal: Terminal, programName: ProgramName): number {
   const prefix = programName === 'fleetctl' ? '' : 'error: ';
+  const report = (line: string, status: number): number => {
+    terminal.printError(line);
+    return status;
+  };
   if (error instanceof CommanderError) {
     // commander has already printed the error. Status 0 means that help or the version was shown.
     return error.exitCode === 0 ? exitStatus.ok : exitStatus.usage;
   }
   if (error instanceof ExitStatusError) {
-    if (error.message !== '') terminal.printError(`${prefix}${error.message}`);
-    return error.status;
+    return error.message === '' ? error.status : report(`${prefix}${error.message}`, error.status);
   }
-  if (error instanceof NothingToDoError) {
-    terminal.printError(error.message);
-    return exitStatus.ok;
-  }
+  if (error instanceof NothingToDoError) return report(error.message, exitStatus.ok);
+  if (error instanceof InterruptedError) return report(error.message, exitStatus.interrupted);
   if (error instanceof UsageError || error instanceof BadEndpointError) {
-    terminal.printError(`error: ${error.message}`);
-    return exitStatus.usage;
+    return report(`error: ${error.message}`, exitStatus.usage);
   }
   if (error instanceof UnreachableError || (error instanceof ApiError && error.status === 503)) {
-    terminal.printError(`${prefix}${error.message}`);
     // fleetctl itself uses only 0 to 2. Higher numbers are exit statuses of systemctl.
-    return programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
+    const status = programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
+    return report(`${prefix}${error.message}`, status);
   }
   if (error instanceof OperationError || error instanceof ApiError) {
-    terminal.printError(`${prefix}${error.message}`);
-    return exitStatus.failed;
-  }
-  if (error instanceof InterruptedError) {
-    terminal.printError(error.message);
-    return exitStatus.interrupted;
+    return report(`${prefix}${error.message}`, exitStatus.failed);
   }
   // This is a bug in the program, so the stack trace is printed.
   const details = error instanceof Error ? error.stack : undefined;
-  terminal.printError(`${prefix}unexpected ${details ?? String(error)}`);
-  return exitStatus.failed;
+  return report(`${prefix}unexpected ${details ?? String(error)}`, exitStatus.failed);
 }
 
 void main();

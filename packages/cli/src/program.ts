@@ -74,8 +74,9 @@ export async function defineProgram(
   // Load the help texts only if they may be shown, as for a verb with a missing subcommand.
   const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
-    helpVerb.helpGroup((await import('./help/help.ts')).otherVerbsHeading);
-    (await import('./help/add-help.ts')).addHelp(program, context);
+    const { addHelp, otherVerbsHeading } = await import('./help/help.ts');
+    helpVerb.helpGroup(otherVerbsHeading);
+    addHelp(program, context);
   }
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, resumeEvents } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
-import { escapeGlob } from '@muster/core';
+import { conditionOf, escapeGlob, isServing } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
 import { InterruptedError, OperationError } from '../args/errors.ts';
@@ -11,9 +11,11 @@ import { collectValues, parseCount } from '../args/option-values.ts';
 import type { Context } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
 import { isPattern, unitNameOf } from '../directory/file-names.ts';
-import { eventLine } from '../output/event-line.ts';
 import { outputOption } from '../output/print-data.ts';
+import { paintCell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { formatLocalIso } from '../output/time-text.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 interface Options {
@@ -39,9 +41,9 @@ export function addEventsCommand(program: Command, context: Context): void {
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const query = await queryFor(client, args, options);
-      const isInterrupted = await untilInterrupted(async (signal) => {
-        await show({ client, query, options, terminal: context.terminal, signal });
-      });
+      const isInterrupted = await untilInterrupted((signal) =>
+        show({ client, query, options, terminal: context.terminal, signal }),
+      );
       if (isInterrupted && options.follow !== true) throw new InterruptedError('interrupted');
     });
 }
@@ -78,8 +80,12 @@ interface ShowOptions {
 
 /** Prints the events. For --lines, it has to read all stored events first to find the last ones. */
 async function show(showOptions: ShowOptions): Promise<void> {
-  const { follow = false, lines } = showOptions.options;
-  const printEvent = (event: EventBody): Promise<void> => print(showOptions, event);
+  const { terminal, options } = showOptions;
+  const { follow = false, lines, output } = options;
+  const printEvent = (event: EventBody): Promise<void> => {
+    const text = output === 'json' ? JSON.stringify(event) : eventLine(event, terminal.hasColour);
+    return terminal.write(Buffer.from(`${text}\n`));
+  };
   if (lines === undefined) {
     await read(showOptions, { follow }, printEvent);
     return;
@@ -119,12 +125,6 @@ async function read(
   return lastId;
 }
 
-function print({ terminal, options }: ShowOptions, event: EventBody): Promise<void> {
-  const text =
-    options.output === 'json' ? JSON.stringify(event) : eventLine(event, terminal.hasColour);
-  return terminal.write(Buffer.from(`${text}\n`));
-}
-
 function parseId(text: string): string {
   if (/^\d{1,16}(?:\.\d{1,9})?$/.test(text)) return text;
   throw new InvalidArgumentError('It must be a revision or the id of an event.');
@@ -135,4 +135,36 @@ function collectTypes(text: string, before: readonly string[] = []): string[] {
   const invalid = types.find((type) => !eventTypes.some((known) => known === type));
   if (invalid === undefined) return [...before, ...types];
   throw new InvalidArgumentError(`"${invalid}" is none of ${eventTypes.join(', ')}.`);
+}
+
+const timeWidth = '2006-01-02T15:04:05.000+01:00'.length;
+const typeWidth = 'metadata-changed'.length;
+
+/** Formats an event as one line: local time, type and text. */
+function eventLine(event: EventBody, hasColour: boolean): string {
+  const time = event.time === null ? '-' : formatLocalIso(event.time);
+  const type = paintCell(typeCell(event), typeWidth, hasColour);
+  return `${time.padEnd(timeWidth)}  ${type}  ${event.text}`;
+}
+
+const colours: Readonly<Partial<Record<EventBody['type'], 'red' | 'yellow' | 'green'>>> = {
+  'machine-left': 'red',
+  'record-corrupt': 'red',
+  'unit-unhealthy': 'red',
+  'change-failed': 'red',
+  'change-rolled-back': 'yellow',
+  'unit-healthy': 'green',
+  'machine-away': 'yellow',
+  'leader-lost': 'yellow',
+};
+
+function typeCell(event: EventBody): TableCell {
+  const text = event.type;
+  if (event.type !== 'unit-state') {
+    const colour = colours[event.type];
+    return colour === undefined ? text : { text, colour };
+  }
+  const { to } = event.details;
+  if (to !== null && conditionOf(to, null) === 'failed') return { text, colour: 'red' };
+  return isServing(to) ? { text, colour: 'green' } : text;
 }

@@ -24,12 +24,8 @@ export function addNamesCommand(program: Command, context: Context): void {
       else {
         const rows = output === 'table' ? oneForEachCopy(names) : names;
         const hasNotes = rows.some(({ checkNote }) => checkNote !== undefined);
-        await printList(
-          context,
-          columns(options.full === true, hasNotes),
-          { ...options, output },
-          rows,
-        );
+        const shown = columns(options.full === true, hasNotes);
+        await printList(context, shown, { ...options, output }, rows);
       }
       assertNotStale(context);
     });

@@ -49,8 +49,7 @@ export function addNotifyCommand(program: Command, context: Context): void {
     .description('show the settings, and what is not delivered')
     .addOption(formatOption())
     .action(async (options: OutputOptions) => {
-      const client = connect();
-      await show(client.notify(), options);
+      await show(connect().notify(), options);
       assertNotStale(context);
     });
   notify

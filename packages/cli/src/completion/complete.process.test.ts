@@ -4,7 +4,7 @@ import path from 'node:path';
 import { Command } from 'commander';
 import type { ProgramName } from '../args/program-name.ts';
 import { createContext } from '../connection/create-context.ts';
-import { verbPath } from '../help/add-help.ts';
+import { verbPath } from '../help/help.ts';
 import { FieldsOption } from '../lists/list.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { defineProgram } from '../program.ts';

@@ -1,12 +1,20 @@
-import type { Command } from 'commander';
+import { readdirSync, statSync } from 'node:fs';
+import type { Dirent } from 'node:fs';
+import { homedir } from 'node:os';
+import path from 'node:path';
+import type { Command, Option } from 'commander';
 import type { ApiClient } from '@muster/client';
+import { unitTypes } from '@muster/core';
+import { implicitShowCommand } from '../args/normalize-arguments.ts';
 import type { Context } from '../connection/context.ts';
+import { verbPath } from '../help/help.ts';
+import { FieldsOption } from '../lists/list.ts';
 import { findCursorContext } from './cursor-context.ts';
 import type { CursorContext } from './cursor-context.ts';
-import { findCompletions } from './find-candidates.ts';
-import { bashCompletions, fishCompletions, zshCompletions } from './render.ts';
-import { parseShellLine } from './shell-line.ts';
-import type { ClusterLists } from './sources.ts';
+import { parseShellLine, quoteForShell } from './shell-line.ts';
+import type { ShellLine } from './shell-line.ts';
+import { operandCompletionSources, optionCompletionSource } from './sources.ts';
+import type { ClusterLists, Completion, CompletionSource } from './sources.ts';
 
 /**
  * Returns the words that a shell offers at the cursor. Errors give an empty result and no message.
@@ -22,10 +30,8 @@ export async function completeCommandLine(
   const line = shell === 'bash' ? parseShellLine(text, breaks) : null;
   const cursor = findCursorContext(program, line === null ? args : line.words.slice(1));
   applyGlobals(program, cursor);
-  const found = await findCompletions(
-    cursor,
-    clusterOf(() => context.connect({ isBrief: true })),
-  );
+  const cluster = clusterOf(() => context.connect({ isBrief: true }));
+  const found = await findCompletions(cursor, cluster);
   if (line !== null) return bashCompletions(found, cursor, line);
   return shell === 'zsh' ? zshCompletions(found, cursor) : fishCompletions(found, cursor);
 }
@@ -68,4 +74,175 @@ function clusterOf(connect: () => ApiClient): ClusterLists {
 function once<T>(make: () => T): () => T {
   let made: { readonly value: T } | null = null;
   return () => (made ??= { value: make() }).value;
+}
+
+/** The words that can be completed at the cursor. */
+interface Completions {
+  readonly list: readonly Completion[];
+  /** The kind of files that are also offered; null for none. */
+  readonly files: 'file' | 'unit file' | null;
+}
+
+/**
+ * Returns the words that fit at the cursor. Names from the cluster are missing if it does not
+ * answer.
+ */
+async function findCompletions(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+  const { list, files } = await candidatesAt(cursor, cluster);
+  return { list: list.filter(({ value }) => value.startsWith(cursor.typed)), files };
+}
+
+async function candidatesAt(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+  const { wanted, command } = cursor;
+  switch (wanted.type) {
+    case 'nothing':
+      return fixedCandidates([]);
+    case 'verb':
+      return verbsAt(cursor, cluster);
+    case 'flag':
+      return { list: flagsOf(command), files: null };
+    case 'value':
+      return valuesOf(wanted.option, cursor, cluster);
+    case 'operand':
+      return operandsAt(wanted.index, cursor, cluster);
+  }
+}
+
+/** Completes subcommands, and the operands of an implied one, as in `rollout PROJECT`. */
+async function verbsAt(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+  const command = implicitShowCommand(cursor.command, '');
+  const operands = command === null ? null : await operandsAt(0, { ...cursor, command }, cluster);
+  return { list: [...verbsOf(cursor.command), ...(operands?.list ?? [])], files: null };
+}
+
+function verbsOf(command: Command): Completion[] {
+  const help = command.createHelp();
+  return help.visibleCommands(command).map((verb) => ({
+    value: verb.name(),
+    about: help.subcommandDescription(verb),
+  }));
+}
+
+/** Returns the options of the verb and the global options. */
+function flagsOf(command: Command): Completion[] {
+  const help = command.createHelp();
+  const found = new Map<string, string>();
+  for (let at: Command | null = command; at !== null; at = at.parent) {
+    for (const { long, short, flags, description } of help.visibleOptions(at)) {
+      const flag = long ?? short ?? flags;
+      if (!found.has(flag)) found.set(flag, description);
+    }
+  }
+  return [...found].map(([value, about]) => ({ value, about }));
+}
+
+function valuesOf(
+  option: Option,
+  cursor: CursorContext,
+  cluster: ClusterLists,
+): Completions | Promise<Completions> {
+  if (option.argChoices !== undefined) return fixedCandidates(option.argChoices);
+  if (option instanceof FieldsOption) {
+    // The value is a list separated by commas, of which the last part is completed.
+    const before = cursor.typed.slice(0, cursor.typed.lastIndexOf(',') + 1);
+    return fixedCandidates(option.fields.map((field) => `${before}${field}`));
+  }
+  const source = optionCompletionSource(verbPath(cursor.command), option);
+  return source === undefined ? fixedCandidates([]) : collect([source], cursor, cluster);
+}
+
+async function operandsAt(
+  index: number,
+  cursor: CursorContext,
+  cluster: ClusterLists,
+): Promise<Completions> {
+  const all = cursor.command.registeredArguments;
+  const last = all.at(-1);
+  const argument = all[index] ?? (last?.variadic === true ? last : undefined);
+  if (argument === undefined) return fixedCandidates([]);
+  if (argument.argChoices !== undefined) return fixedCandidates(argument.argChoices);
+  const sources = operandCompletionSources[verbPath(cursor.command)] ?? [];
+  const { list, files } = await collect(sources[index] ?? sources.at(-1) ?? [], cursor, cluster);
+  return { list: list.filter(({ value }) => !cursor.operands.includes(value)), files };
+}
+
+async function collect(
+  sources: readonly CompletionSource[],
+  cursor: CursorContext,
+  cluster: ClusterLists,
+): Promise<Completions> {
+  const kinds = sources.filter((source) => typeof source === 'string');
+  const queries = sources.filter((source) => typeof source === 'function');
+  let list: Completion[] = [];
+  try {
+    list = (await Promise.all(queries.map((source) => source(cluster, cursor)))).flat();
+  } catch {
+    // Errors are ignored, because a message would garble the line that the user is typing.
+  }
+  return { list, files: kinds[0] ?? null };
+}
+
+function fixedCandidates(values: readonly string[]): Completions {
+  return { list: values.map((value) => ({ value, about: '' })), files: null };
+}
+
+/**
+ * Returns the completions for bash, one on each line. Each replaces the part of the word after the
+ * last break character.
+ */
+function bashCompletions(
+  { list, files }: Completions,
+  { before, typed }: CursorContext,
+  { kept, quote }: ShellLine,
+): string[] {
+  const words = [...list.map(({ value }) => value), ...filesLike(typed, files)];
+  const whole = [...new Set(words)].map((value) => `${before}${value}`);
+  return whole.flatMap((word) => quoteForShell(word.slice(kept.length), quote) ?? []);
+}
+
+/**
+ * Returns the completions for zsh: the word, a tab and its description. The first line says which
+ * files zsh adds: `-` for none, `*` for all, or a list of file extensions.
+ */
+function zshCompletions({ list, files }: Completions, { before }: CursorContext): string[] {
+  const kind = { file: '*', 'unit file': unitTypes.join(' ') };
+  return [files === null ? '-' : kind[files], ...list.map((each) => lineOf(before, each))];
+}
+
+/** Returns the completions for fish: the word, a tab and its description. */
+function fishCompletions({ list, files }: Completions, { before, typed }: CursorContext): string[] {
+  const found = filesLike(typed, files);
+  const all = [...list, ...found.map((value) => ({ value, about: '' }))];
+  return all.map((each) => lineOf(before, each));
+}
+
+function lineOf(before: string, { value, about }: Completion): string {
+  return `${before}${value}\t${about.replace(/\s+/g, ' ')}`;
+}
+
+/** Returns the paths that begin with the typed text. Directories end with a slash. */
+function filesLike(typed: string, kind: Completions['files']): string[] {
+  if (kind === null) return [];
+  const slash = typed.lastIndexOf('/') + 1;
+  const [directory, begin] = [typed.slice(0, slash), typed.slice(slash)];
+  const isWanted = (name: string): boolean =>
+    kind === 'file' || unitTypes.some((type) => name.endsWith(`.${type}`));
+  const real = directory.replace(/^~(?=\/)/, homedir());
+  try {
+    return readdirSync(path.resolve(real), { withFileTypes: true })
+      .filter(({ name }) => name.startsWith(begin) && (begin !== '' || !name.startsWith('.')))
+      .flatMap((entry) => {
+        if (isDirectory(real, entry)) return [`${directory}${entry.name}/`];
+        return isWanted(entry.name) ? [`${directory}${entry.name}`] : [];
+      })
+      .sort();
+  } catch {
+    // A missing or unreadable directory simply offers no completions.
+    return [];
+  }
+}
+
+function isDirectory(parent: string, entry: Dirent): boolean {
+  if (!entry.isSymbolicLink()) return entry.isDirectory();
+  return statSync(path.join(parent, entry.name), { throwIfNoEntry: false })?.isDirectory() ?? false;
 }

@@ -1,16 +1,8 @@
 import type { Option } from 'commander';
+import type { ApiClient } from '@muster/client';
 import { accessRoles, desiredStates, isDown, parseUnitName } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
-import type {
-  AbsentMachineBody,
-  CredentialListBody,
-  MachineBody,
-  ProjectsBody,
-  RevisionsBody,
-  UnitBody,
-  UnitStateBody,
-  UpdatesBody,
-} from '@muster/protocol';
+import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
 import { matchesMachine } from '../connection/find-machine.ts';
 import { clusterNames } from '../connection/logins.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
@@ -35,16 +27,12 @@ export interface Completion {
 }
 
 /** The lists from the API that completion uses. Each is requested at most once. */
-export interface ClusterLists {
-  readonly units: () => Promise<readonly UnitBody[]>;
-  readonly states: () => Promise<readonly UnitStateBody[]>;
+export interface ClusterLists extends Pick<ApiClient, ListName> {
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
-  readonly projects: () => Promise<ProjectsBody>;
-  readonly credentials: () => Promise<CredentialListBody>;
-  readonly updates: () => Promise<UpdatesBody>;
-  readonly revisions: (project: string) => Promise<RevisionsBody>;
 }
+
+type ListName = 'units' | 'states' | 'projects' | 'credentials' | 'updates' | 'revisions';
 
 /** A source of candidates. A string stands for files, which the shell finds itself. */
 export type CompletionSource =

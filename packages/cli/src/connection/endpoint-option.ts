@@ -102,16 +102,11 @@ function socketExists(endpoint: string): boolean {
 }
 
 function refuseDriver(driver: string): void {
-  switch (driver.toLowerCase()) {
-    case 'api':
-      return;
-    case 'etcd':
-      throw new UsageError(
-        '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint',
-      );
-    default:
-      throw new UsageError(`unrecognized driver "${driver}"`);
-  }
+  if (driver.toLowerCase() === 'api') return;
+  if (driver.toLowerCase() !== 'etcd') throw new UsageError(`unrecognized driver "${driver}"`);
+  throw new UsageError(
+    '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint',
+  );
 }
 
 function readPem(file: string): string {

@@ -92,8 +92,7 @@ async function showUntilEnd(
       for await (const piece of client.journal(unit, { ...query, onBegin }, controller.signal)) {
         await terminal.write(piece);
       }
-      const why = new UnreachableError(`the journal of ${unit} ended`);
-      return { type: 'broken', until: until(), why };
+      throw new UnreachableError(`the journal of ${unit} ended`);
     } catch (why) {
       return { type: 'broken', until: until(), why };
     }

@@ -85,14 +85,8 @@ export function sshLoginArguments(
     options.tunnel === undefined
       ? []
       : ['-o', `ProxyCommand=${proxyCommand(options.tunnel, options)}`];
-  return [
-    ...sshHostArguments({ port, user: null }, options),
-    ...flags,
-    ...proxy,
-    '--',
-    host,
-    ...command,
-  ];
+  const own = sshHostArguments({ port, user: null }, options);
+  return [...own, ...flags, ...proxy, '--', host, ...command];
 }
 
 interface SshLogin {

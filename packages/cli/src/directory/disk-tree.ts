@@ -19,11 +19,8 @@ export function diskTree(directories: readonly string[]): FileTree {
       if (stats === undefined) return { type: 'missing', name, isOutside: false };
       const target = realpathSync.native(link);
       if (target === '/dev/null') return { type: 'null-device', name, isOutside: false };
-      return {
-        type: typeOf(stats),
-        name,
-        isOutside: !roots.some((root) => isUnderRoot(root, target)),
-      };
+      const isOutside = !roots.some((root) => isUnderRoot(root, target));
+      return { type: typeOf(stats), name, isOutside };
     },
     read: readLimited,
   };

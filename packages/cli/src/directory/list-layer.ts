@@ -81,12 +81,8 @@ export function listDirectoryLayer(directory: string, reading: ReadContext): Dir
         const files = listDropIns(entry, reading);
         // Merge the drop-ins, because a unit can have both web.container.d and web.service.d.
         for (const [file, other] of dropIns.get(owner)?.files ?? []) {
-          if (files.has(file))
-            reportUnused(
-              entry,
-              `its ${file} is hidden by ${other.path}: rename one of them`,
-              reading,
-            );
+          const message = `its ${file} is hidden by ${other.path}: rename one of them`;
+          if (files.has(file)) reportUnused(entry, message, reading);
           files.set(file, other);
         }
         // Empty directories are ignored, because git does not track them.

@@ -99,12 +99,8 @@ function git(cwd: string, args: readonly string[]): Promise<string | null> {
     GIT_INDEX_FILE: undefined,
   };
   const words = ['-C', cwd, '--no-optional-locks', '--literal-pathspecs', ...args];
+  const options = { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 };
   return new Promise((resolve) => {
-    execFile(
-      'git',
-      words,
-      { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 },
-      (error, out) => resolve(error === null ? out : null),
-    );
+    execFile('git', words, options, (error, out) => resolve(error === null ? out : null));
   });
 }

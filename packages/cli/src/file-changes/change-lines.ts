@@ -1,6 +1,11 @@
 import type { ManifestEntry } from '@muster/core/files';
-import { excerptAroundDifference } from '../output/excerpt.ts';
-import { pluralize, escapeControls, shorten, sizeText } from '../output/plain-text.ts';
+import {
+  escapeControls,
+  excerptAroundDifference,
+  pluralize,
+  shorten,
+  sizeText,
+} from '../output/plain-text.ts';
 import type { FileChange, TreeChange, TreeComparison } from './compare-trees.ts';
 
 export const maxListedFiles = 20;

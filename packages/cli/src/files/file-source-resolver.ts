@@ -1,20 +1,23 @@
+import { hash } from 'node:crypto';
 import { nullOnErrorCode } from '@muster/client';
-import { quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
+import { InvalidInputError, quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
+import type { UnitFile } from '@muster/core';
 import {
-  hostPaths,
-  pathBelow,
+  downloadKey,
   fileSourceName,
+  hostPaths,
+  mountPointsToAdd,
+  pathBelow,
   readFileSources,
-  treeLineFor,
   recordedTreeDigest,
+  treeLineFor,
 } from '@muster/core/files';
-import type { Digest, FileSource } from '@muster/core/files';
+import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { PlacedOption } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
 import { displayPath, MissingSourceError, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import { downloadCacheKey, MountPointAdder } from './mount-points.ts';
-import type { TreesByOptionIndex } from './mount-points.ts';
+import { manifestOf } from './read-tree.ts';
 import { FileSourceReader } from './source-reader.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 
@@ -63,9 +66,8 @@ export class FileSourceResolver {
     this.#refuseAmbiguous(file);
     const trees = new Map<number, LocalTree | Digest>();
     // Read URLs last, because their cache key includes mount points from the other sources.
-    for (const each of sources.toSorted(
-      (a, b) => Number(a.source.isUrl) - Number(b.source.isUrl),
-    )) {
+    const urlsLast = sources.toSorted((a, b) => Number(a.source.isUrl) - Number(b.source.isUrl));
+    for (const each of urlsLast) {
       const tree = await this.#refusing(each, () => this.#treeOf(file, each, trees));
       trees.set(each.source.index, tree);
     }
@@ -78,19 +80,15 @@ export class FileSourceResolver {
         const whole = this.#mountPoints.add(read, file, source, trees);
         return this.#reader.unlessOnlyFinderDiffers(whole, unit, fileSourceName(source));
       });
-      const isCredential = source.option === 'LoadCredential';
-      if (typeof tree !== 'string')
-        this.#findings.addTree({
-          ...tree,
-          isCredential: isCredential || source.option === 'EnvironmentFile',
-        });
-      if (typeof tree !== 'string' && isCredential) {
+      if (typeof tree !== 'string') {
+        const isLoaded = source.option === 'LoadCredential';
+        const isCredential = isLoaded || source.option === 'EnvironmentFile';
+        this.#findings.addTree({ ...tree, isCredential });
         const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
-        this.#findings.warn(option, text);
+        if (isLoaded) this.#findings.warn(option, text);
+        for (const [line, problem] of unrunnablePrograms(file, source, tree))
+          this.#findings.warn(line, problem);
       }
-      if (typeof tree !== 'string')
-        for (const [line, text] of unrunnablePrograms(file, source, tree))
-          this.#findings.warn(line, text);
       const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
       lines.push({ ...treeLineFor({ ...source, digest }), path: option.path, line: option.line });
     }
@@ -235,9 +233,8 @@ function unrunnablePrograms(
   { manifest, label }: LocalTree,
 ): [PlacedOption, string][] {
   return options.flatMap((option) => {
-    const program = /^[-@:+!]*(\/\S+)/.exec(
-      option.name.startsWith('Exec') ? option.value : '',
-    )?.[1];
+    if (!option.name.startsWith('Exec')) return [];
+    const program = /^[-@:+!]*(\/\S+)/.exec(option.value)?.[1];
     const path = program && destination ? pathBelow(destination, program) : null;
     const entry = path === null ? undefined : manifest.entries.find((each) => each.path === path);
     if (entry?.type !== 'file' || entry.isExecutable) return [];
@@ -248,4 +245,58 @@ function unrunnablePrograms(
 /** Every source is required, except an `EnvironmentFile=` with a leading `-`. */
 function isRequired({ source, option }: PlacedSource): boolean {
   return source.option !== 'EnvironmentFile' || !option.value.startsWith('-');
+}
+
+/** The trees of one unit by option index. For a tree that was not read, only the digest. */
+type TreesByOptionIndex = ReadonlyMap<number, LocalTree | Digest>;
+
+/**
+ * Adds mount point entries to trees. Otherwise systemd or podman would create them in the store.
+ */
+class MountPointAdder {
+  /** Caches extended manifests, as many units may need the same mount points in a large tree. */
+  readonly #manifests = new Map<string, Manifest>();
+
+  /** @throws {SourceError} if an existing entry conflicts with a mount point */
+  add(tree: LocalTree, file: UnitFile, source: FileSource, trees: TreesByOptionIndex): LocalTree {
+    const added = pointsIn(file, source, (each) => entriesOf(each, trees));
+    if (added.length === 0) return tree;
+    const { digest, entries } = tree.manifest;
+    const key = JSON.stringify([digest, added]);
+    const manifest = this.#manifests.get(key) ?? manifestOf([...entries, ...added], tree.label);
+    this.#manifests.set(key, manifest);
+    return { ...tree, manifest, read: (each) => (each.size === 0 ? [] : tree.read(each)) };
+  }
+}
+
+/**
+ * Returns the key under which the cluster caches the tree of a URL. It includes the mount points,
+ * which change the tree. Otherwise a unit's digest would depend on other units.
+ * @throws {SourceError}
+ */
+function downloadCacheKey(file: UnitFile, source: FileSource, trees: TreesByOptionIndex): string {
+  const wanted = pointsIn(file, source, (each) =>
+    each.isUrl ? topOf(each) : entriesOf(each, trees),
+  );
+  const key = downloadKey(source);
+  return wanted.length === 0 ? key : hash('sha256', JSON.stringify([key, wanted]));
+}
+
+function pointsIn(...args: Parameters<typeof mountPointsToAdd>): ManifestEntry[] {
+  try {
+    return mountPointsToAdd(...args);
+  } catch (error) {
+    throw error instanceof InvalidInputError ? new SourceError(error.message) : error;
+  }
+}
+
+function entriesOf(source: FileSource, trees: TreesByOptionIndex): readonly ManifestEntry[] {
+  const tree = trees.get(source.index);
+  return typeof tree === 'object' ? tree.manifest.entries : topOf(source);
+}
+
+/** Returns a stand-in root entry, a file or a folder, for a source that has not been read. */
+function topOf({ isUrl, unpack }: FileSource): ManifestEntry[] {
+  if (!isUrl || unpack !== null) return [{ type: 'folder', path: '' }];
+  return [{ type: 'file', path: '', size: 0, sha256: '', isExecutable: false }];
 }

@@ -68,14 +68,12 @@ export class FilesResolver {
     const own = options.filter((option) => !isTreeOption(option));
     if (readFileSources({ options }).sources.length === 0)
       return own.length === options.length ? options : own;
-    this.#binder ??= new (await import('./file-source-resolver.ts')).FileSourceResolver(
-      this.#options,
-      {
-        addTree: (tree) => this.#addTree(tree),
-        refuse: (place, message) => note(this.#problems, place, message),
-        warn: (place, message) => note(this.#warnings, place, message),
-      },
-    );
+    const { FileSourceResolver: Resolver } = await import('./file-source-resolver.ts');
+    this.#binder ??= new Resolver(this.#options, {
+      addTree: (tree) => this.#addTree(tree),
+      refuse: (place, message) => note(this.#problems, place, message),
+      warn: (place, message) => note(this.#warnings, place, message),
+    });
     return mergeOptions([own, await this.#binder.linesFor(unit, { options })]);
   }
 

@@ -1,6 +1,7 @@
 import { createHash, hash } from 'node:crypto';
+import { posix } from 'node:path';
 import { formatBytes, InvalidInputError } from '@muster/core';
-import { makeManifest, treeLimits } from '@muster/core/files';
+import { makeManifest, symlinkLeavesTree, treeLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { fileProblem } from '../args/file-problem.ts';
 import {
@@ -11,13 +12,12 @@ import {
   isPrivateKey,
   maxSecretScanBytes,
 } from './content-checks.ts';
-import { parseIgnoreRules } from './ignore-rules.ts';
+import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
-import { readChunkBytes } from './listing.ts';
+import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
 import type { ChunkReader, ListedFile, SourceListing } from './listing.ts';
 import { changedWhileReadMessage, displayPath, SourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import { SourceErrorCollector } from './source-errors.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
 interface ReadTreeOptions {
@@ -93,13 +93,8 @@ async function readRules(
   }
 }
 
-async function listAll({
-  listing,
-  rules,
-  label,
-  progress,
-  refusals,
-}: Reading): Promise<ListedFile[]> {
+async function listAll(reading: Reading): Promise<ListedFile[]> {
+  const { listing, rules, label, progress, refusals } = reading;
   const listed: ListedFile[] = [];
   let bytes = 0;
   for (const entry of listing.list(rules.isLeftOut)) {
@@ -171,18 +166,15 @@ function whole(file: ListedFile, read: ChunkReader): Buffer {
 }
 
 function checkContent(file: ListedFile, content: Buffer, reading: Reading): void {
-  if (isLfsPointer(content)) reading.refusals.lfsPointer(file.path);
-  else if (isPrivateKey(file.path, content)) refuseSecret(file, reading);
-  else if (file.isExecutable && hasWindowsShebang(file.path, content))
-    reading.warn(
-      `${displayPath(reading.label, file.path)} cannot run, because its lines end with CRLF: convert them`,
-    );
-  else if (
-    hasEmbeddedPrivateKey(file.path, content) &&
-    !reading.rules.isAllowed(reading.listing.fileName ?? file.path)
-  )
-    reading.warn(
-      `${displayPath(reading.label, file.path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
+  const { listing, rules, refusals, label, warn } = reading;
+  const { path, isExecutable } = file;
+  if (isLfsPointer(content)) refusals.lfsPointer(path);
+  else if (isPrivateKey(path, content)) refuseSecret(file, reading);
+  else if (isExecutable && hasWindowsShebang(path, content))
+    warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
+  else if (hasEmbeddedPrivateKey(path, content) && !rules.isAllowed(listing.fileName ?? path))
+    warn(
+      `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
     );
 }
 
@@ -190,11 +182,7 @@ function refuseSecret({ path }: ListedFile, { listing, rules, refusals }: Readin
   if (!rules.isAllowed(listing.fileName ?? path)) refusals.secret(path);
 }
 
-function assertSame(
-  before: readonly ListedFile[],
-  after: readonly ListedFile[],
-  label: string,
-): void {
+function assertSame(before: ListedFile[], after: ListedFile[], label: string): void {
   const isSame = (a: ListedFile, b: ListedFile | undefined): boolean =>
     a.path === b?.path &&
     a.type === b.type &&
@@ -202,10 +190,7 @@ function assertSame(
     a.stamp === b.stamp &&
     a.target === b.target;
   if (before.length === after.length && before.every((each, i) => isSame(each, after[i]))) return;
-  const differing = (
-    some: readonly ListedFile[],
-    others: readonly ListedFile[],
-  ): ListedFile | undefined => {
+  const differing = (some: ListedFile[], others: ListedFile[]): ListedFile | undefined => {
     const byPath = new Map(others.map((each) => [each.path, each]));
     return some.find((each) => !isSame(each, byPath.get(each.path)));
   };
@@ -225,4 +210,93 @@ function readAgain(read: ChunkReader, label: string): LocalTree['read'] {
       );
     }
   };
+}
+
+const mostShown = 10;
+
+/** Collects the errors about the entries of one source, each with a suggested fix. */
+class SourceErrorCollector {
+  readonly #listing: SourceListing;
+  readonly #label: string;
+  readonly #warn: (text: string) => void;
+  readonly #reasons: string[] = [];
+  #hasWarned = false;
+
+  constructor(listing: SourceListing, label: string, warn: (text: string) => void) {
+    this.#listing = listing;
+    this.#label = label;
+    this.#warn = warn;
+  }
+
+  /** The location of the source's `.musterignore`, for use in messages. */
+  get rulesFile(): string {
+    const { kind, fileName } = this.#listing;
+    if (kind === 'archive' || kind === 'download')
+      return `the ${ignoreFileName} inside ${this.#label}`;
+    const folder = fileName === null ? this.#label : posix.dirname(this.#label);
+    return displayPath(folder, ignoreFileName);
+  }
+
+  /** Records an error if the entry cannot be a part of a tree. */
+  check({ path, type, target, problem = '' }: ListedFile): void {
+    if (!isUtf8Name(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
+    else if (type === 'unreadable') this.unreadable(path, problem);
+    else if (type === 'submodule') {
+      this.#add(path, 'is a submodule, which is not fetched', 'commit its files');
+    } else if (type === 'link') {
+      if (!isUtf8Name(target))
+        this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
+      else if (symlinkLeavesTree(path, target)) {
+        const problem = `is a link to ${target}, outside of the source`;
+        // In node_modules, do not suggest ignoring the link, because the program needs the library.
+        if (!/(?:^|\/)node_modules\//.test(path))
+          this.#add(path, problem, 'replace it with a copy');
+        else
+          this.#reasons.push(
+            `${displayPath(this.#label, path)} ${problem}: copy the project with "pnpm deploy", and remove a link there that leads back to the project itself`,
+          );
+      }
+    } else if (type !== 'file' && type !== 'folder') {
+      this.#add(path, `is a ${type}`, path === '' ? 'name a file or a folder' : 'remove it');
+    }
+  }
+
+  unreadable(path: string, problem: string): void {
+    this.#add(path, `cannot be read (${problem})`, 'make it readable');
+  }
+
+  lfsPointer(path: string): void {
+    const remedy =
+      this.#listing.kind === 'disk' ? 'run "git lfs pull"' : 'put the file itself there';
+    this.#add(path, 'is only a pointer of Git LFS', remedy);
+  }
+
+  secret(path: string): void {
+    const { kind, fileName } = this.#listing;
+    const what = `${displayPath(this.#label, path)} may be a secret`;
+    const rule = escapeIgnorePattern(fileName ?? path);
+    if (kind !== 'download') {
+      const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
+      this.#reasons.push(`${what}: use a credential, or write ${lines} into ${this.rulesFile}`);
+    } else if (!this.#hasWarned) {
+      // Only warn for a download, since the user pinned its checksum and cannot edit it.
+      this.#hasWarned = true;
+      this.#warn(`${what}, and admins and all machines can read it`);
+    }
+  }
+
+  /** @throws {SourceError} if anything has been refused */
+  assertNone(): void {
+    if (this.#reasons.length === 0) return;
+    const more = this.#reasons.length - mostShown;
+    const rest = more > 0 ? [`${this.#label} has ${more} more entries that are refused`] : [];
+    throw new SourceError(...this.#reasons.toSorted().slice(0, mostShown), ...rest);
+  }
+
+  #add(path: string, problem: string, remedy: string): void {
+    const rule = escapeIgnorePattern(path).replace(/\uFFFD+/g, '*');
+    let advice = path === '' ? remedy : `${remedy}, or write "${rule}" into ${this.rulesFile}`;
+    if (this.#listing.kind === 'download') advice = 'download it yourself, and name a mended copy';
+    this.#reasons.push(`${displayPath(this.#label, path)} ${problem}: ${advice}`);
+  }
 }

@@ -194,14 +194,11 @@ function explain(error: unknown, { label }: LocalTree): never {
       `${error.message}; no unit was changed, and the same command goes on sending ${escapeControls(label)}`,
     );
   }
+  const failure = (text: string) => new OperationError(escapeControls(text), { cause: error });
   if (error instanceof FilesMismatchError)
-    throw new OperationError(escapeControls(changedWhileReadMessage(label, error.path ?? '')), {
-      cause: error,
-    });
-  if (error instanceof SourceError) throw new OperationError(escapeControls(error.message));
+    throw failure(changedWhileReadMessage(label, error.path ?? ''));
+  if (error instanceof SourceError) throw failure(error.message);
   if (error instanceof ApiError && error.status !== 503)
-    throw new OperationError(escapeControls(`cannot send ${label}: ${error.message}`), {
-      cause: error,
-    });
+    throw failure(`cannot send ${label}: ${error.message}`);
   throw error;
 }

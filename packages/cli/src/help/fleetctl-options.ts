@@ -26,18 +26,13 @@ export function addFleetctlOptions(program: Command): void {
   add(program, '--etcd-key-prefix <prefix>', 'no effect');
   add(program, '--request-timeout <seconds>', 'no effect: use --timeout');
   add(program, '--experimental-api', 'no effect: the API is always used');
-  const ofVerbs: Readonly<Record<string, readonly (readonly [flags: string, why: string])[]>> = {
-    submit: [['--sign', 'no effect: units are not signed']],
-    load: [['--sign', 'no effect: units are not signed']],
-    start: [['--sign', 'no effect: units are not signed']],
-    status: [['--ssh-port <port>', 'no effect: ssh is not used']],
-    journal: [
-      ['--ssh-port <port>', 'no effect: ssh is not used'],
-      ['--sudo', 'no effect: musterd reads the journal'],
-    ],
-  };
-  for (const command of program.commands) {
-    for (const [flags, why] of ofVerbs[command.name()] ?? []) add(command, flags, why);
+  for (const verb of program.commands) {
+    const name = verb.name();
+    if (['submit', 'load', 'start'].includes(name))
+      add(verb, '--sign', 'no effect: units are not signed');
+    if (['status', 'journal'].includes(name))
+      add(verb, '--ssh-port <port>', 'no effect: ssh is not used');
+    if (name === 'journal') add(verb, '--sudo', 'no effect: musterd reads the journal');
   }
 }
 

@@ -18,10 +18,8 @@ export function withStateOption(command: Command, words: string): Command {
 
 /** Adds the options --machine and --state to a list of units. */
 export function withUnitFilters(command: Command, words: string): Command {
-  return withStateOption(
-    withMachineOption(command, 'only units on this machine (repeatable)'),
-    words,
-  );
+  withMachineOption(command, 'only units on this machine (repeatable)');
+  return withStateOption(command, words);
 }
 
 /**

@@ -80,22 +80,14 @@ export async function printList<T>(
   options: ListOptions,
   items: readonly T[],
 ): Promise<void> {
-  switch (options.output) {
-    case 'json':
-    case 'yaml':
-      return printData(terminal, options.output, items);
-    case 'name': {
-      const names = [...new Set(items.map(columns.nameOf))];
-      if (names.length > 0) terminal.print(names.join('\n'));
-      return;
-    }
-    case 'table':
-    case 'wide': {
-      const { header, rows } = tableLines({ terminal, programName }, columns, options, items);
-      const lines = [...header, ...rows];
-      if (lines.length > 0) terminal.print(lines.join('\n'));
-    }
-  }
+  const { output } = options;
+  if (output === 'json' || output === 'yaml') return printData(terminal, output, items);
+  const { header, rows } =
+    output === 'name'
+      ? { header: [], rows: new Set(items.map(columns.nameOf)) }
+      : tableLines({ terminal, programName }, columns, options, items);
+  const lines = [...header, ...rows];
+  if (lines.length > 0) terminal.print(lines.join('\n'));
 }
 
 /** Returns the lines of the table. The header has one line, or none. */

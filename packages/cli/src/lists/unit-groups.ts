@@ -116,18 +116,8 @@ export function templateSummaryLine(
   unitStates: UnitStates,
 ): { readonly text: string; readonly areAllActive: boolean } {
   const group = groupUnitsByTemplate(units, unitStates).get(template) ?? emptyUnitGroup(template);
-  const {
-    wanted,
-    active,
-    failed,
-    pending,
-    other,
-    inactive,
-    machines,
-    failure,
-    unhealthy = 0,
-  } = group;
-  const where = active === 0 ? '' : `, on ${pluralize(machines.length, 'machine')}`;
+  const { wanted, active, failed, unhealthy = 0, pending, other, inactive, failure } = group;
+  const where = active === 0 ? '' : `, on ${pluralize(group.machines.length, 'machine')}`;
   const parts = [
     `${active} of ${wanted} instances are active${where}`,
     ...(failed === unhealthy ? [] : [`${failed - unhealthy} failed`]),

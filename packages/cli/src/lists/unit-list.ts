@@ -2,10 +2,18 @@ import type { ApiClient } from '@muster/client';
 import type { StatesBody, UnitBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
 import { machineLabeler } from '../output/machine-label.ts';
+import { filterByUnit } from '../units/select-units.ts';
 import { fetchMachinesForList, parseStateFilter } from './list-filters.ts';
 import type { FilterOptions, MachinesForList } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
+import {
+  emptyUnitGroup,
+  groupUnitsByTemplate,
+  templateOrUnitName,
+  unitGroupColumns,
+} from './unit-groups.ts';
+import type { UnitGroup } from './unit-groups.ts';
 import { emptyUnitRow, failureColumnText, unitColumns, unitRows } from './unit-rows.ts';
 import type { UnitRow } from './unit-rows.ts';
 import type { WatchPlan } from './watch-list.ts';
@@ -22,7 +30,7 @@ interface MachinesAndUnits extends MachinesForList {
 }
 
 /** Fetches the machines and units that a unit list needs in addition to the unit states. */
-export async function fetchMachinesAndUnits(
+async function fetchMachinesAndUnits(
   client: ApiClient,
   options: FilterOptions,
   showsMachines: boolean,
@@ -80,4 +88,45 @@ export function unitListSpec(
     keyOf: ({ unit, machine }) => `${unit} ${machine}`,
     goneOf: ({ unit, machine }) => ({ ...emptyUnitRow(unit, machine), subState: 'gone' }),
   };
+}
+
+export const unitGroupColumnNames = Object.keys(unitGroupColumns(() => '', false).cells);
+
+/**
+ * Lists each template with its instances in one row, and each other unit in a row of its own.
+ * Filters select the rows that have a matching unit. The counts of a row always include all its
+ * units.
+ * @throws {UsageError}
+ */
+export function unitGroupListSpec(
+  { programName }: Context,
+  args: readonly string[],
+  options: UnitListOptions,
+): UnitListSpec<UnitGroup> {
+  const defaultColumns = unitGroupColumns(() => '', false);
+  const showsMachines = chooseColumns(defaultColumns, options, programName).includes('places');
+  const wantedStates = parseStateFilter(options);
+  return {
+    others: (client) => fetchMachinesAndUnits(client, options, showsMachines, true),
+    select: (states, { machines, chosenIds, units }) => {
+      const filter = { args: [], machines: chosenIds, states: wantedStates };
+      const matching = unitRows({ ...states, units }, filter).map(({ unit }) => unit);
+      const chosen = chosenGroups(args, matching);
+      const items = [...groupUnitsByTemplate(units ?? [], states).values()].filter(({ group }) =>
+        chosen.has(group),
+      );
+      const machineOf = machineLabeler(machines, options.full === true);
+      const showsFailures = options.watch === true || items.some(({ failure }) => failure !== null);
+      return { columns: unitGroupColumns(machineOf, showsFailures), items };
+    },
+    keyOf: ({ group }) => group,
+    goneOf: ({ group }) => emptyUnitGroup(group),
+  };
+}
+
+/** Returns the template groups that the arguments select, by template name or instance name. */
+function chosenGroups(args: readonly string[], units: readonly string[]): ReadonlySet<string> {
+  const names = new Set(units.flatMap((unit) => [unit, templateOrUnitName(unit)]));
+  if (args.length === 0) return names;
+  return new Set(filterByUnit(args, [...names], (name) => name).map(templateOrUnitName));
 }

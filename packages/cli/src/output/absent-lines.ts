@@ -40,11 +40,8 @@ function absentLine({ id, units, isHeldBack, loss }: AbsentMachineBody): string 
   ].join(', ');
 }
 
-function lossText({
-  isForgotten,
-  hasShutDown,
-  origin,
-}: NonNullable<AbsentMachineBody['loss']>): string {
+function lossText(loss: NonNullable<AbsentMachineBody['loss']>): string {
+  const { isForgotten, hasShutDown, origin } = loss;
   if (isForgotten) return `is to be forgotten by ${origin.by}`;
   return hasShutDown === true ? 'shut down' : `accepted as lost by ${origin.by}`;
 }

@@ -1,6 +1,5 @@
 import type { DrainBody } from '@muster/protocol';
-import { withMachineLabels } from './machine-label.ts';
-import { escapeControls } from './plain-text.ts';
+import { labelAndEscape, withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 
 /** Formats a table of what a drain would do with each unit of the machine. */
@@ -13,15 +12,10 @@ export function drainPlanLines(
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
   const rows = units
     .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason, runsAgain }) => [
-      unit,
-      to === null ? '-' : nameOf(to),
-      how ?? type,
-      withMachineLabels(
-        [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; '),
-        nameOf,
-      ),
-    ]);
+    .map(({ unit, type, to, order: how, reason, runsAgain }) => {
+      const note = [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; ');
+      return [unit, to === null ? '-' : nameOf(to), how ?? type, withMachineLabels(note, nameOf)];
+    });
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
 }
 
@@ -32,7 +26,7 @@ export function drainBlockerLines(
   nameOf: (id: string) => string,
 ): string[] {
   if (obstacle === null) return [];
-  return [`The ${what} cannot begin now: ${escapeControls(withMachineLabels(obstacle, nameOf))}`];
+  return [`The ${what} cannot begin now: ${labelAndEscape(obstacle, nameOf)}`];
 }
 
 function repetition(to: string | null): string {

@@ -54,20 +54,15 @@ interface Row {
   readonly machines: number;
 }
 
-function coloured([machine = '', verdict = '', reason = '']: readonly string[]): TableCell[] {
-  return [machine, verdictCell(verdict), reason];
+function coloured([machine = '', text = '', reason = '']: readonly string[]): TableCell[] {
+  const colour = verdictColours[text];
+  return [machine, colour === undefined ? text : { text, colour }, reason];
 }
 
-function verdictCell(verdict: string): TableCell {
-  switch (verdict) {
-    case 'holds':
-    case 'takes':
-      return { text: verdict, colour: 'green' };
-    case 'absent':
-    case 'leaves':
-    case 'released':
-      return { text: verdict, colour: 'yellow' };
-    default:
-      return verdict;
-  }
-}
+const verdictColours: Readonly<Record<string, 'green' | 'yellow'>> = {
+  holds: 'green',
+  takes: 'green',
+  absent: 'yellow',
+  leaves: 'yellow',
+  released: 'yellow',
+};

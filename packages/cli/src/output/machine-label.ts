@@ -1,3 +1,5 @@
+import { escapeControls } from './plain-text.ts';
+
 let hostNames: ReadonlyMap<string, string> = new Map();
 
 /** Sets the host names that `machineLabel` shows instead of short ids, for the whole process. */
@@ -23,6 +25,11 @@ export function machineLabeler(
 /** Replaces the machine ids in a text by labels. */
 export function withMachineLabels(text: string, machineOf: (id: string) => string): string {
   return text.replace(/\b[0-9a-f]{32}\b/g, machineOf);
+}
+
+/** Makes a text from the cluster ready to print: labels its machines and escapes its controls. */
+export function labelAndEscape(text: string, machineOf: (id: string) => string): string {
+  return escapeControls(withMachineLabels(text, machineOf));
 }
 
 /** Abbreviates a machine id to 8 digits. Unlike `machineLabel`, it never shows a host name. */

@@ -2,10 +2,13 @@ import type { Command } from 'commander';
 import { parseCount } from '../args/option-values.ts';
 import type { Context } from '../connection/context.ts';
 import { jsonOrYamlItemPrinter, outputOption } from '../output/print-data.ts';
-import { structuredReporter, unitNameReporter } from './data-reporter.ts';
-import { fleetctlReporter } from './fleetctl-reporter.ts';
 import type { WaitOptions } from './poll-operation.ts';
-import { textReporter } from './text-reporter.ts';
+import {
+  fleetctlReporter,
+  structuredReporter,
+  textReporter,
+  unitNameReporter,
+} from './unit-reporter.ts';
 import type { UnitReporter } from './unit-reporter.ts';
 
 export interface UnitReportOptions {
@@ -16,12 +19,8 @@ export interface UnitReportOptions {
 
 /** Adds the option -o to verbs that change units. */
 export function withReportFormatOption(command: Command): Command {
-  return command.addOption(
-    outputOption(
-      ['text', 'json', 'yaml', 'name'],
-      'output format; json prints one object per line',
-    ),
-  );
+  const formats = ['text', 'json', 'yaml', 'name'];
+  return command.addOption(outputOption(formats, 'output format; json prints one object per line'));
 }
 
 export async function openReporter(

@@ -83,14 +83,8 @@ async function askUntilOver<A extends Answer>(
   signal: AbortSignal,
   interrupt: AbortSignal,
 ): Promise<End<A>> {
-  const {
-    revision,
-    ask,
-    isOver,
-    onOutage,
-    outageTimeoutMs = 60_000,
-    pauseMs = adaptivePollPauseMs,
-  } = operation;
+  const { revision, ask, isOver, onOutage } = operation;
+  const { outageTimeoutMs = 60_000, pauseMs = adaptivePollPauseMs } = operation;
   let known = revision - 1;
   let last: A | null = null;
   let isOutage = false;

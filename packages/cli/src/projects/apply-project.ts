@@ -7,7 +7,7 @@ import type { Context } from '../connection/context.ts';
 import { storeAfterTreeUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
 import { shortNameList } from '../output/fold-names.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
@@ -157,7 +157,7 @@ export async function followRollout(
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
     const text = failureText(apply, number, end);
-    throw new OperationError(escapeControls(withMachineLabels(text, machineOf)));
+    throw new OperationError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
   if (!isText) return;
@@ -171,11 +171,8 @@ export async function followRollout(
 async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
   const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };
   return waitForRoutes(wait).catch(async (error: unknown) => {
-    await printResult(
-      apply,
-      error instanceof InterruptedError ? 'interrupted' : 'unserved',
-      rollout,
-    );
+    const result = error instanceof InterruptedError ? 'interrupted' : 'unserved';
+    await printResult(apply, result, rollout);
     throw error;
   });
 }

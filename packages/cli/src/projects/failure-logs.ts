@@ -1,7 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
 import { shortNameList } from '../output/fold-names.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
 
@@ -52,17 +52,17 @@ export class FailureLogCache {
   /** Formats the failures that have journal lines or a rollback result to show. */
   async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
     await this.fetch(rollout);
-    const shown = (text: string): string => escapeControls(withMachineLabels(text, machineOf));
     return rollout.units.flatMap((row) => {
       const { unit, reason, failure } = row;
       const rollback = rollbackLine(row);
-      const more = [
-        ...indentLogLines(this.linesOf(failure)),
-        ...(rollback ? [shown(rollback)] : []),
-      ];
+      const more = indentLogLines(this.linesOf(failure));
+      if (rollback) more.push(labelAndEscape(rollback, machineOf));
       if (failure === undefined || more.length === 0) return [];
       const where = escapeControls(machineOf(failure.machine));
-      return [`Unit ${unit} failed on ${where}: ${shown(reason ?? '-')}`, ...more];
+      return [
+        `Unit ${unit} failed on ${where}: ${labelAndEscape(reason ?? '-', machineOf)}`,
+        ...more,
+      ];
     });
   }
 }
@@ -88,38 +88,25 @@ export function stuckMessage(
   const { project, number, units, completed, stuckAt } = rollout;
   const { unit, failure } = units.find((each) => each.unit === stuckAt?.unit) ?? {};
   const why = failure?.code === 'unhealthy' ? `${unit} failed its check` : rollout.why;
-  const say = (test: (row: Row) => boolean, one: string, several: string): string[] => {
-    const names = units.filter(test).map((row) => row.unit);
-    return names.length === 0
-      ? []
-      : [`${shortNameList(names)} ${names.length === 1 ? one : several}`];
+  const say = (rows: readonly Row[], one: string, several: string): string[] => {
+    if (rows.length === 0) return [];
+    return [`${shortNameList(rows.map((row) => row.unit))} ${rows.length === 1 ? one : several}`];
   };
+  const failedTwice = units.filter((row) => row.failure?.rollback?.state === 'failed');
+  const rolledBack = units.filter((row) => row.hasLastGoodFile === true);
+  const others = units.filter((row) => row.hasLastGoodFile !== true);
+  const waiting = others.filter(({ state }) => state === 'waiting');
+  const updated = others.filter(({ state, to }) => state === 'done' && to === 'launched');
   const parts = [
     `${project} is stuck at revision ${number}${why === null ? '' : `: ${why}`}`,
     ...say(
-      (row) => row.failure?.rollback?.state === 'failed',
+      failedTwice,
       'fails with its last good file as well',
       'fail with their last good file as well',
     ),
-    ...say(
-      (row) => row.hasLastGoodFile === true,
-      'runs its last good file',
-      'run their last good file',
-    ),
-    ...say(
-      (row) => row.state === 'waiting' && row.hasLastGoodFile !== true,
-      'stays as it was',
-      'stay as they were',
-    ),
-    ...say(
-      (row) =>
-        completed.length > 0 &&
-        row.state === 'done' &&
-        row.to === 'launched' &&
-        row.hasLastGoodFile !== true,
-      'has the new revision',
-      'have the new revision',
-    ),
+    ...say(rolledBack, 'runs its last good file', 'run their last good file'),
+    ...say(waiting, 'stays as it was', 'stay as they were'),
+    ...say(completed.length > 0 ? updated : [], 'has the new revision', 'have the new revision'),
   ];
   const remedy =
     completed.length === 0

@@ -1,5 +1,9 @@
-import { commonPrefixLength, excerptAroundDifference } from '../output/excerpt.ts';
-import { escapeControls, shorten } from '../output/plain-text.ts';
+import {
+  commonPrefixLength,
+  escapeControls,
+  excerptAroundDifference,
+  shorten,
+} from '../output/plain-text.ts';
 import { formatLocation } from './located-plan.ts';
 import type { LocatedOption } from './located-plan.ts';
 

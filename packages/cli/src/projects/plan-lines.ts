@@ -1,17 +1,15 @@
-import { templateOf } from '@muster/core';
+import { parseUnitName, templateOf } from '@muster/core';
 import { filesSection } from '@muster/core/files';
 import { treeChangeLines } from '../file-changes/change-lines.ts';
 import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { pluralize, escapeControls, sizeText } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
 import { formatLocation, unknownLocation } from './located-plan.ts';
 import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
 import { optionChangeLines } from './option-lines.ts';
-import { planSections } from './plan-sections.ts';
-import type { PlanSection } from './plan-sections.ts';
 import { revisionHeading } from './rollout-lines.ts';
 
 interface PlanStyle {
@@ -241,9 +239,7 @@ function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style
       ...(leaves.length === 0 ? [] : [`leaves ${leaves.join(', ')}`]),
       ...(takes.length === 0 ? [] : [`goes to ${takes.join(', ')}`]),
     ];
-    return escapeControls(
-      withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf),
-    );
+    return labelAndEscape(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf);
   });
   const more = others.length - shown.length;
   if (more > 0) lines.push(`  … and ${pluralize(more, 'more unit')}`);
@@ -259,4 +255,53 @@ function wrapList(words: readonly string[]): string[] {
     else lines.push(`${last}, ${word}`);
   }
   return lines;
+}
+
+/** The sections of a plan, in order. Destroyed units come last, right above the prompt. */
+const kinds = [
+  { kind: 'new', heading: 'New', colour: 'green' },
+  { kind: 'started', heading: 'Started', colour: 'green' },
+  { kind: 'restarted', heading: 'Restarted', colour: 'yellow' },
+  { kind: 'changed without a restart', heading: 'Changed without a restart' },
+  { kind: 'kept', heading: 'Changed by hand, and kept so without --reset' },
+  { kind: 'left', heading: 'No longer wanted, but left without --prune' },
+  { kind: 'stopped', heading: 'Stopped', colour: 'red' },
+  { kind: 'destroyed', heading: 'Destroyed', colour: 'red' },
+] as const;
+
+interface PlanSection {
+  /** Identifies the section, and is also printed in the plan's summary line. */
+  readonly kind: (typeof kinds)[number]['kind'];
+  readonly heading: string;
+  readonly colour?: 'green' | 'yellow' | 'red';
+  readonly changes: readonly LocatedChange[];
+}
+
+/** Sorts changes into sections. A template is left out if its instances show the same change. */
+function planSections(changes: readonly LocatedChange[]): PlanSection[] {
+  const keyOf = (template: string | null, change: LocatedChange): string =>
+    JSON.stringify([template, change.action, change.options, change.isAdopted]);
+  const ofInstances = new Set(changes.map((change) => keyOf(templateOf(change.unit), change)));
+  const isImplied = (change: LocatedChange): boolean =>
+    (change.action === 'create' || change.action === 'update') &&
+    parseUnitName(change.unit).isTemplate &&
+    change.byHand === null &&
+    ofInstances.has(keyOf(change.unit, change));
+  const shown = changes.filter((change) => !isImplied(change));
+  return kinds
+    .map((each) => ({
+      ...each,
+      changes: shown.filter((change) => sectionKindOf(change) === each.kind),
+    }))
+    .filter((section) => section.changes.length > 0);
+}
+
+const kindByAction = { create: 'new', destroy: 'destroyed', leave: 'left', keep: 'kept' } as const;
+
+export function sectionKindOf(change: LocatedChange): PlanSection['kind'] {
+  const { action, from, to, isRestarted } = change;
+  if (action !== 'update') return kindByAction[action];
+  if (from !== to && to === 'launched') return 'started';
+  if (from !== to && (from === 'launched' || to === 'inactive')) return 'stopped';
+  return isRestarted ? 'restarted' : 'changed without a restart';
 }

@@ -6,7 +6,7 @@ import { throwUpgradeHint } from '../connection/api-errors.ts';
 import { importTreeUploader } from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
 import type { MissingFiles } from '../files/upload-trees.ts';
-import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
@@ -70,7 +70,7 @@ export function printPlan(
 
 export function printPlanRefusals(terminal: Terminal, { plan, machineOf }: FetchedPlan): void {
   for (const text of plan.refusals) {
-    terminal.printError(escapeControls(withMachineLabels(text, machineOf)));
+    terminal.printError(labelAndEscape(text, machineOf));
   }
 }
 

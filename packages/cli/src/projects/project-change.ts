@@ -29,11 +29,8 @@ export async function readProjectChange(
   const change = await buildProjectChange(directory, commit, options, { terminal, connect });
   if (commit === null || change.trees === undefined) return change;
   const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
-  const request = {
-    ...change.request,
-    commit: await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources),
-  };
-  return { ...change, request };
+  const marked = await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources);
+  return { ...change, request: { ...change.request, commit: marked } };
 }
 
 /** Builds the project request for parsed directories, and reads the sources that units name. */
@@ -92,11 +89,8 @@ function directoryLocator(units: readonly DirectoryUnit[]): FileLocator {
     ofMessage: (name, message) => {
       const { options = [], path = null } = find(name) ?? {};
       // Pass option indexes as line numbers, because real line numbers repeat across merged files.
-      const index = findLineOfMessage(
-        message,
-        options.map((option, line) => ({ ...option, line })),
-      );
-      return options[index ?? -1] ?? { path, line: null };
+      const indexed = options.map((option, line) => ({ ...option, line }));
+      return options[findLineOfMessage(message, indexed) ?? -1] ?? { path, line: null };
     },
     ofOption: (unit, { section, name, before, after }) => {
       const { start, come } = diffOptionValues(before, after);

@@ -1,6 +1,6 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
@@ -77,7 +77,7 @@ export function rolloutLines(
     group[0].to ?? 'destroyed',
     stateCell(group[0].state),
     machineNameOrCount([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
-    escapeControls(withMachineLabels(group[0].reason ?? '-', machineOf)),
+    labelAndEscape(group[0].reason ?? '-', machineOf),
   ]);
   const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
   const when = origin.at === undefined ? '' : `, ${ageText(origin.at, style.now)} ago`;
@@ -105,7 +105,7 @@ export function machineNameOrCount(
 
 function stateText({ state, why }: Summary): string {
   if (why === null) return state;
-  return `${state}: ${escapeControls(withMachineLabels(why, machineLabeler([], false)))}`;
+  return `${state}: ${labelAndEscape(why, machineLabeler([], false))}`;
 }
 
 function stateCell(state: string, text = state): TableCell {

@@ -1,6 +1,6 @@
 import { parseUnitName } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { indentLogLines } from '../progress/invocation-log.ts';
@@ -8,7 +8,7 @@ import { messageIntervalMs } from '../progress/poll-operation.ts';
 import { rollbackLine } from './failure-logs.ts';
 import type { FailureLogCache } from './failure-logs.ts';
 import type { LocatedChange, LocatedPlan } from './located-plan.ts';
-import { sectionKindOf } from './plan-sections.ts';
+import { sectionKindOf } from './plan-lines.ts';
 import { machineNameOrCount } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
@@ -71,7 +71,7 @@ export class RolloutProgress {
   }
 
   setStatus(text: string): void {
-    this.#status = escapeControls(withMachineLabels(text, this.#machineOf));
+    this.#status = labelAndEscape(text, this.#machineOf);
     this.#terminal.progress(this.#status);
   }
 
@@ -96,7 +96,7 @@ export class RolloutProgress {
     const line = rollbackLine(unit);
     if (line === null || this.#rollbacks.get(unit.unit) === line) return;
     this.#rollbacks.set(unit.unit, line);
-    this.#terminal.printError(escapeControls(withMachineLabels(line, this.#machineOf)));
+    this.#terminal.printError(labelAndEscape(line, this.#machineOf));
   }
 
   #print({ unit, to, state, machines, reason, failure }: UnitProgress): void {

@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
 import { OperationError } from '../args/errors.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import type { WaitContext } from '../progress/poll-operation.ts';
@@ -32,7 +32,7 @@ interface Verdict {
  */
 export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
   const { terminal, client, project, machineOf, timeout = proxyTimeoutSeconds } = wait;
-  const shown = (text: string): string => escapeControls(withMachineLabels(text, machineOf));
+  const shown = (text: string): string => labelAndEscape(text, machineOf);
   const done = `the units of ${project} are up`;
   const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>
     evaluateRouteReadiness(answer?.routes ?? { routes: [], proxies: [] }, project);

@@ -69,29 +69,23 @@ export async function acceptRestore(
 async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
   const { terminal, client, options, say } = run;
   let body = first;
-  let released: readonly RestoredCopy[] = [];
+  const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
+  const released = accepted?.released ?? (await askAndRelease(run, body));
+  const places = released.flatMap(({ unit, machine }) =>
+    machine === null ? [] : { unit, machine },
+  );
+  if (places.length > 0) await client.releaseKept(places);
   if (isRestoreOnHold(body)) {
-    const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
-    if (accepted === null) released = await askAndRelease(run, body);
-    else released = accepted.released;
-    await release(client, released);
     const { revision } = accepted ?? body;
     body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
     say('The hold is over.');
-  } else {
-    released = await askAndRelease(run, body);
-    await release(client, released);
   }
   if (released.length > 0) body = await waitForRelease(run, body, released);
   // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
   const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
-  if (kept.length === 0)
-    say(
-      isRestoreOnHold(first) || released.length > 0
-        ? 'No unit is kept.'
-        : 'There is nothing to accept, and no unit is kept.',
-    );
-  else say(...keptCopiesTable(body, kept), ...keptAdvice);
+  if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
+  else if (isRestoreOnHold(first) || released.length > 0) say('No unit is kept.');
+  else say('There is nothing to accept, and no unit is kept.');
   return body;
 }
 
@@ -136,10 +130,8 @@ async function askAndRelease(run: Run, body: RestoreBody): Promise<readonly Rest
 function showEffects({ say }: Run, body: RestoreBody, released: readonly RestoredCopy[]): void {
   const chosen = new Set(released);
   const all = isRestoreOnHold(body) ? body.copies : released;
-  const table = acceptEffectTable(
-    body,
-    all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy)),
-  );
+  const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
+  const table = acceptEffectTable(body, marked);
   const missing = missingMachinesMessage(body);
   say(...table, ...restoreHoldNotes(body), ...(isRestoreOnHold(body) ? restoreHoldWarnings : []));
   const isUnderWay =
@@ -155,19 +147,12 @@ function chosenCopies({ options }: Run, body: RestoreBody): readonly RestoredCop
   if (options.replace === undefined) return [];
   const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (options.units.length === 0) return kept;
-  const { units, missing } = selectUnits(
-    options.units,
-    kept.map(({ unit: name }) => ({ name })),
-  );
+  const candidates = kept.map(({ unit: name }) => ({ name }));
+  const { units, missing } = selectUnits(options.units, candidates);
   if (missing.length > 0)
     throw new OperationError(`${missing.join(', ')}: no such unit is kept, so nothing was changed`);
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));
-}
-
-async function release(client: ApiClient, copies: readonly RestoredCopy[]): Promise<void> {
-  const places = copies.flatMap(({ unit, machine }) => (machine === null ? [] : { unit, machine }));
-  if (places.length > 0) await client.releaseKept(places);
 }
 
 function waitForRelease(

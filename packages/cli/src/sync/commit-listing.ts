@@ -8,21 +8,15 @@ import { maxSymlinkTargetBytes } from './commit-tree.ts';
 import type { CommitTree, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';
 
-interface Commit {
-  readonly tree: CommitTree;
-  readonly git: Git;
-  readonly spool: SpoolFile;
-}
-
 /** Finds sources in a commit. No file of this machine is read. */
 export function commitSourceLocator(tree: CommitTree, git: Git): SourceLocator {
-  const commit = { tree, git, spool: new SpoolFile() };
+  const spool = new SpoolFile();
   return {
     folderOf: (file) => posix.dirname(find(tree, file, file).path),
     find: (folder, source) => {
       const named = source.startsWith('/') ? source : posix.join(folder, source);
       const top = find(tree, named, source);
-      return { path: top.path, listing: commitListing(commit, top, named) };
+      return { path: top.path, listing: commitListing({ tree, git, spool }, top, named) };
     },
   };
 }
@@ -45,7 +39,7 @@ function find(tree: CommitTree, path: string, source: string): GitTreeEntry {
 }
 
 function commitListing(
-  { tree, git, spool }: Commit,
+  { tree, git, spool }: { tree: CommitTree; git: Git; spool: SpoolFile },
   top: GitTreeEntry,
   named: string,
 ): SourceListing {

@@ -50,9 +50,12 @@ export class Git {
    */
   run(args: readonly string[], failure: string, options: RunOptions = {}): Promise<string> {
     const { env, input, write } = options;
+    const errorOf = (reason: string): Error => {
+      const text = reason === '' ? failure : `${failure}: ${reason}`;
+      return new OperationError(escapeControls(redactUrlCredentials(text)));
+    };
+    if (this.#signal.aborted) return Promise.reject(errorOf(tooLate));
     return new Promise((resolve, reject) => {
-      if (this.#signal.aborted)
-        throw new OperationError(escapeControls(redactUrlCredentials(`${failure}: ${tooLate}`)));
       // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
@@ -99,11 +102,7 @@ export class Git {
         let reason = reasonIn(err);
         if (this.#signal.aborted) reason = tooLate;
         if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxStdoutTextBytes)}`;
-        reject(
-          new OperationError(
-            escapeControls(redactUrlCredentials(reason === '' ? failure : `${failure}: ${reason}`)),
-          ),
-        );
+        reject(errorOf(reason));
       });
     });
   }

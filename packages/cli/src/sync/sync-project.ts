@@ -103,15 +103,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const lastRead = new CommitCache([
-    cacheVersion,
-    url,
-    branch,
-    tag,
-    signed,
-    paths,
-    options.project,
-  ]);
+  const cacheKey = [cacheVersion, url, branch, tag, signed, paths, options.project];
+  const lastRead = new CommitCache(cacheKey);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
   const head = await resolveRemoteHead(git, options);
@@ -218,23 +211,14 @@ async function report(
   { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
-  const {
-    terminal,
-    client,
-    options: { output },
-  } = sync;
+  const { terminal, client } = sync;
+  const { output } = sync.options;
   const isStuck = sync.projects.some((each) => each.project === project && each.state === 'stuck');
   const stuck = isStuck && result === 'unchanged' ? await client.rollout(project) : null;
   if (output !== 'text') {
     const rollout = stuck && (await new FailureLogCache(client).added(stuck));
-    return printData(terminal, output, {
-      result,
-      project,
-      commit,
-      plan,
-      drift,
-      ...(rollout && { rollout }),
-    });
+    const outcome = { result, project, commit, plan, drift };
+    return printData(terminal, output, { ...outcome, ...(rollout && { rollout }) });
   }
   if (stuck?.state === 'stuck') await printStuck(sync, stuck);
   if (plan !== null) {

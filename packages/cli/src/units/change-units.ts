@@ -3,18 +3,21 @@ import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
 import type { UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
 import { alreadyReportedError, NothingToDoError, OperationError } from '../args/errors.ts';
-import { behaviourByProgram } from '../args/program-behaviour.ts';
+import { behaviourByProgram } from '../args/program-name.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Context } from '../connection/context.ts';
 import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
-import { fetchUnitsIncludingKept } from './fetch-units.ts';
-import type { SelectableUnit } from './fetch-units.ts';
-import { printFailedChangeNotice, printManualChangeNotice, rollingWait } from './notices.ts';
+import {
+  printFailedChangeNotice,
+  printManualChangeNotice,
+  printUnitWarnings,
+  rollingWait,
+} from './notices.ts';
 import { unitsOfThisProcess } from './own-units.ts';
-import { printUnitWarnings } from './print-warnings.ts';
-import { selectUnits } from './select-units.ts';
+import { fetchUnitsIncludingKept, selectUnits } from './select-units.ts';
+import type { SelectableUnit } from './select-units.ts';
 import { instanceNeededHint } from './template-hint.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
@@ -56,7 +59,6 @@ export async function changeUnits(context: Context, plan: UnitChangePlan): Promi
   const { verb, options, until, machines = null } = plan;
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const output = { client, terminal, reporter };
   const chosen = await choose(context, reporter, plan);
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
@@ -73,7 +75,7 @@ export async function changeUnits(context: Context, plan: UnitChangePlan): Promi
   const { waited, triggered } = splitWaitedAndTriggered(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
   if (isHeld) terminal.printError(restoreHoldNotice);
-  await waitForUnits(output, {
+  await waitForUnits(context, reporter, {
     units: waited,
     until,
     machines,

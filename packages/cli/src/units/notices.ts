@@ -1,7 +1,8 @@
 import { templateOf } from '@muster/core';
-import type { FailedChangeBody, UnitResultBody } from '@muster/protocol';
+import type { FailedChangeBody, HomesBody, UnitResultBody } from '@muster/protocol';
 import type { Context } from '../connection/context.ts';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
 interface ChangedUnit {
   readonly name: string;
@@ -80,4 +81,34 @@ export function stopResumesChangeWarning({ name, unit, next, project }: FailedCh
 export function rollingWait(results: readonly UnitResultBody[]): { readonly rolling?: boolean } {
   if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
   return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};
+}
+
+/** Prints the warnings that musterd returned for each unit. */
+export function printUnitWarnings(
+  { terminal }: Context,
+  units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[],
+): void {
+  for (const { name, warnings } of units)
+    for (const warning of warnings) terminal.printError(`warning: ${name}: ${warning}`);
+}
+
+/**
+ * Names the machines on which these units leave data when they are destroyed.
+ * @param homes - the machines of sticky units, or null if they could not be read
+ */
+export function printLeftoverDataNotice(
+  { terminal }: Pick<Context, 'terminal'>,
+  homes: HomesBody['homes'] | null,
+  units: readonly string[],
+): void {
+  const names = new Set(units);
+  const left =
+    homes?.filter(({ unit }) => names.has(unit)) ??
+    units.map((unit) => ({ unit, machine: 'the machine', hostname: null }));
+  for (const group of groupInOrder(left, ({ machine }) => machine)) {
+    const [{ machine, hostname }] = group;
+    const list = foldInstanceNames(group.map(({ unit }) => unit)).join(', ');
+    const note = `note: any data of ${list} stay on ${hostname ?? machine}, and a unit of the same name returns to them`;
+    terminal.printError(escapeControls(note));
+  }
 }

@@ -5,7 +5,7 @@ import type { Context } from '../connection/context.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { jsonOrYamlItemPrinter } from '../output/print-data.ts';
 import { sendUnits } from './submit-units.ts';
-import type { LaunchOptions } from './submit-units.ts';
+import type { LaunchPlan } from './submit-units.ts';
 
 type Planned = UnitsPlannedBody['units'][number];
 type Other = UnitsPlannedBody['others'][number];
@@ -23,12 +23,9 @@ interface PlanReport {
   readonly reason: string;
 }
 
-interface PlanRequest {
-  readonly args: readonly string[];
-  readonly desiredState: 'loaded' | 'launched';
+interface PlanRequest extends LaunchPlan {
   /** The names of units that would be destroyed; none if absent. */
   readonly destroy?: readonly string[];
-  readonly options: LaunchOptions;
 }
 
 /**
@@ -50,10 +47,12 @@ export async function printPlacementDryRun(
   const { terminal } = context;
   const { output } = options;
   if (output === 'json' || output === 'yaml') {
-    const print = await jsonOrYamlItemPrinter(terminal, output);
-    for (const name of destroy) print(removalOf(name));
+    const print: (report: PlanReport) => void = await jsonOrYamlItemPrinter(terminal, output);
+    for (const unit of destroy)
+      print({ unit, result: 'destroyed', machines: [], reason: 'it is one too many' });
     for (const each of named) print(reportOf(each, stateOf(each.name)));
-    for (const each of others) print(moveOf(each));
+    for (const { unit, leaves, takes, reason } of others)
+      print({ unit, result: 'moved', machines: takes, leaves, reason });
   } else {
     for (const name of destroy) {
       terminal.print(output === 'name' ? name : `Unit ${name} would be destroyed`);
@@ -113,12 +112,4 @@ function reportOf({ name, explanation }: Planned, desiredState: 'loaded' | 'laun
   }
   const ids = machines.map(({ machine }) => machine);
   return { unit: name, result: desiredState, machines: ids, reason };
-}
-
-function moveOf({ unit, leaves, takes, reason }: Other): PlanReport {
-  return { unit, result: 'moved', machines: takes, leaves, reason };
-}
-
-function removalOf(unit: string): PlanReport {
-  return { unit, result: 'destroyed', machines: [], reason: 'it is one too many' };
 }

@@ -26,21 +26,13 @@ export function planScale(
   );
   const wanted = Array.from({ length: count }, (_, i) => nameOf(i + 1));
   const surplus = units.flatMap(({ name }) => {
-    const n = numberIn(name, { prefix, type });
-    return n !== null && n > count ? [n] : [];
+    const parts = parseUnitName(name);
+    if (parts.prefix !== prefix || parts.type !== type) return [];
+    const isNumbered = /^[1-9]\d{0,8}$/.test(parts.instance ?? '');
+    return isNumbered && Number(parts.instance) > count ? [Number(parts.instance)] : [];
   });
   return {
     start: wanted.filter((name) => !launched.has(name)),
     destroy: surplus.sort((a, b) => b - a).map(nameOf),
   };
-}
-
-/** Returns the number of an instance; null if it has none or belongs to another template. */
-function numberIn(
-  name: string,
-  template: { readonly prefix: string; readonly type: string },
-): number | null {
-  const { prefix, type, instance } = parseUnitName(name);
-  if (prefix !== template.prefix || type !== template.type || instance === null) return null;
-  return /^[1-9]\d{0,8}$/.test(instance) ? Number(instance) : null;
 }

@@ -1,12 +1,21 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { parseUnitName, serializeUnitFile } from '@muster/core';
+import {
+  decodeText,
+  optionsWithLineNumbers,
+  parseUnitName,
+  serializeUnitFile,
+  tryParseUnitFile,
+} from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { UnitRequest, UnitResultBody } from '@muster/protocol';
 import { alreadyReportedError, OperationError, UsageError } from '../args/errors.ts';
-import { behaviourByProgram } from '../args/program-behaviour.ts';
+import { behaviourByProgram } from '../args/program-name.ts';
+import type { ProgramName } from '../args/program-name.ts';
+import { readLimited } from '../args/read-file.ts';
 import type { Context } from '../connection/context.ts';
 import { isPattern } from '../directory/file-names.ts';
+import { locationOfMergedLine } from '../directory/merge-options.ts';
 import { formatProblem } from '../directory/problems.ts';
 import {
   FilesResolver,
@@ -18,18 +27,21 @@ import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
 import { checkQuadlets } from './check-quadlets.ts';
-import { fetchUnitsForArguments } from './fetch-units.ts';
-import { printFailedChangeNotice, printManualChangeNotice, rollingWait } from './notices.ts';
-import { printUnitWarnings } from './print-warnings.ts';
+import {
+  printFailedChangeNotice,
+  printManualChangeNotice,
+  printUnitWarnings,
+  rollingWait,
+} from './notices.ts';
 import { readUnitFile } from './read-unit-file.ts';
-import { matchUnits } from './select-units.ts';
-import { describeRefusal } from './submit-refusal.ts';
+import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
+import { instanceNeededHint } from './template-hint.ts';
 import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
 import type { UnitSource } from './unit-sources.ts';
+import { findLineOfMessage } from './verify-unit.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
 export interface LaunchOptions extends UnitWaitOptions {
-  readonly replace?: boolean;
   readonly rolling?: boolean;
 }
 
@@ -63,11 +75,8 @@ export async function submitUnits(
     writeUnits(context, submission, requests, trees);
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
-  if (submission.replace)
-    printManualChangeNotice(
-      context,
-      units.filter(({ isNewContent }) => isNewContent),
-    );
+  const replaced = units.filter(({ isNewContent }) => isNewContent);
+  if (submission.replace) printManualChangeNotice(context, replaced);
   printFailedChangeNotice(context, units);
   return {
     revision,
@@ -136,9 +145,8 @@ export async function sendUnits<
   const answer = await sendOrExplain(context, (each) => send(each, trees), { requests, sources });
   printUnitWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
-  for (const [name, refusal] of checkQuadlets(
-    requests.map(({ name, file = '' }) => [name, file]),
-  )) {
+  const refusals = checkQuadlets(requests.map(({ name, file = '' }) => [name, file]));
+  for (const [name, refusal] of refusals) {
     context.terminal.printError(`warning: ${name}: ${refusal}`);
   }
   const storedOnly = new Set(
@@ -185,21 +193,18 @@ async function findLoadedOnly(
   return names;
 }
 
+export interface LaunchPlan {
+  readonly args: readonly string[];
+  readonly desiredState: 'loaded' | 'launched';
+  readonly options: LaunchOptions;
+}
+
 /** Implements load and start: stores the units, then waits until each has the desired state. */
-export async function launchUnits(
-  context: Context,
-  plan: {
-    readonly verb: 'load' | 'start';
-    readonly args: readonly string[];
-    readonly desiredState: 'loaded' | 'launched';
-    readonly options: LaunchOptions;
-  },
-): Promise<void> {
-  const { terminal, programName } = context;
-  const { verb, args, desiredState, options } = plan;
-  const client = context.connect();
+export async function launchUnits(context: Context, plan: LaunchPlan): Promise<void> {
+  const { programName } = context;
+  const { args, desiredState, options } = plan;
+  const verb = desiredState === 'loaded' ? 'load' : 'start';
   const reporter = await openReporter(context, options);
-  const output = { client, terminal, reporter };
   const submission = { ...options, args, desiredState };
   const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
@@ -209,7 +214,7 @@ export async function launchUnits(
   for (const unit of triggered) reporter.triggered(unit, loadedOnly.has(unit.name) ? 'load' : verb);
   const limitMs = waitTimeoutMs(options);
   const wait = (units: readonly string[], until: 'loaded' | 'launched', spentMs: number) =>
-    waitForUnits(output, {
+    waitForUnits(context, reporter, {
       units,
       until,
       unchanged: new Set(unchanged.map(({ name }) => name)),
@@ -346,4 +351,91 @@ async function sendOrExplain<T>(
     );
     return sendOrExplain(context, send, { ...batch, requests });
   }
+}
+
+type Problem = ApiError['units'][number];
+
+/** The messages about units that the API refused, and whether the other units can still be sent. */
+interface SubmitRefusal {
+  readonly lines: readonly string[];
+  /** The units to resend without their file, keeping the stored one. Null means do not retry. */
+  readonly kept: ReadonlySet<string> | null;
+}
+
+/** @param sources - the units of the refused request */
+function describeRefusal(
+  problems: readonly Problem[],
+  sources: readonly UnitSource[],
+  { programName, verb }: { readonly programName: ProgramName; readonly verb: 'load' | 'start' },
+): SubmitRefusal {
+  const byName = new Map(sources.map((source) => [source.name, source]));
+  const others = problems.filter(({ code }) => code !== 'other-content');
+  if (behaviourByProgram[programName].keepsOtherContent && others.length === 0) {
+    return {
+      lines: problems.map((problem) => differenceText(problem, byName.get(problem.name))),
+      kept: new Set(problems.map(({ name }) => name)),
+    };
+  }
+  const text = programName === 'fleetctl' ? fleetText : problemText;
+  const reported = programName === 'fleetctl' ? others : problems;
+  const lines = reported.map((problem) => {
+    const source = byName.get(problem.name);
+    const description = text(problem, source);
+    if (problem.code !== 'template') return description;
+    const hint = instanceNeededHint(`${programName} ${verb}`, source?.path ?? problem.name);
+    if (programName === 'fleetctl') return `${description}: ${hint}`;
+    return verb === 'load'
+      ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
+      : hint;
+  });
+  // Deduplicate, because each instance reports the errors of its template.
+  return { lines: [...new Set(lines)], kept: null };
+}
+
+function problemText(problem: Problem, source: UnitSource | undefined): string {
+  const { code, message, reason } = problem;
+  const hint = code === 'other-content' ? '; add --replace to overwrite it' : '';
+  return isAboutFile(problem) ? `${placeOf(problem, source)}: ${reason}` : `${message}${hint}`;
+}
+
+/** Formats a position such as `units/web.service:12`. */
+function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
+  const { merged, path = null } = source ?? {};
+  const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
+  const at = line ?? findLineOfMessage(reason, [...optionsWithLineNumbers(text ?? '')]);
+  const place =
+    merged === undefined ? { path: path ?? name, line: at } : locationOfMergedLine(merged, at);
+  return place.line === null ? place.path : `${place.path}:${place.line}`;
+}
+
+/** Rereads a file to find an error's line. Returns null if it has become unreadable or invalid. */
+function textIfValid(path: string): string | null {
+  try {
+    const text = decodeText(readLimited(path));
+    return tryParseUnitFile(text) && text;
+  } catch {
+    return null;
+  }
+}
+
+function isAboutFile({ code }: Problem): boolean {
+  return code === 'unit-file' || code === 'unit-file-syntax';
+}
+
+function differenceText({ name }: Problem, source: UnitSource | undefined): string {
+  const what = source?.template === null ? 'unit file' : 'template unit file';
+  return `WARNING: Unit ${name} in registry differs from local ${what} ${source?.path ?? name}. Add --replace to override.`;
+}
+
+function fleetText(problem: Problem, source: UnitSource | undefined): string {
+  const { name, code, message, reason } = problem;
+  const prefix = 'Error creating units: ';
+  if (isAboutFile(problem)) {
+    return `${prefix}failed getting Unit(${name}) from file: ${placeOf(problem, source)}: ${reason}`;
+  }
+  if (code !== 'not-found') return `${prefix}failed creating unit ${name}: ${message}`;
+  const template = source?.template ?? null;
+  return template === null
+    ? `${prefix}unable to find Unit(${name}) in Registry or on filesystem`
+    : `${prefix}failed getting Unit(${name}) from template: unable to find template Unit(${template.name}) in Registry or on filesystem`;
 }

@@ -43,16 +43,8 @@ type Located = UnitOption & { readonly line: number };
  *   only ignores is a warning, because the machines may run a newer version.
  * @returns the errors, then the warnings, each sorted by line
  */
-export function verifyUnit(
-  name: string,
-  text: string,
-  {
-    systemdFindings = [],
-    findUnit = () => null,
-    podmanRefusal,
-    networkWarnings = [],
-  }: KnownOthers = {},
-): LintFinding[] {
+export function verifyUnit(name: string, text: string, others: KnownOthers = {}): LintFinding[] {
+  const { systemdFindings = [], findUnit = () => null, networkWarnings = [] } = others;
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
   try {
@@ -65,11 +57,7 @@ export function verifyUnit(
       const known = findUnit(unit);
       return known && parseRequirements(known.file, unit).requirements.isOnce;
     });
-    const refusals = [
-      ...problems,
-      ...misuses,
-      ...(podmanRefusal === undefined ? [] : [podmanRefusal]),
-    ];
+    const refusals = [...problems, ...misuses].concat(others.podmanRefusal ?? []);
     const ownWarnings = [
       ...warnings,
       ...companionWarnings(file, name, findUnit),
@@ -81,11 +69,11 @@ export function verifyUnit(
       ...systemdFindings.map(({ line, message, isRefusal }) =>
         (isRefusal === true ? error : warning)(line, message),
       ),
-    ];
+    ].sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
     return [
       ...nameErrors,
-      ...sortByLine(findings.filter(({ severity }) => severity === 'error')),
-      ...sortByLine(findings.filter(({ severity }) => severity === 'warning')),
+      ...findings.filter(({ severity }) => severity === 'error'),
+      ...findings.filter(({ severity }) => severity === 'warning'),
     ];
   } catch (thrown) {
     if (!(thrown instanceof UnitFileSyntaxError)) throw thrown;
@@ -127,8 +115,4 @@ function error(line: number | null, message: string): LintFinding {
 
 function warning(line: number | null, message: string): LintFinding {
   return { line, severity: 'warning', message };
-}
-
-function sortByLine(findings: readonly LintFinding[]): LintFinding[] {
-  return [...findings].sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
 }

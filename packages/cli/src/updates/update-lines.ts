@@ -1,6 +1,6 @@
 import { formatTimeSpan } from '@muster/core';
 import type { UpdatesBody } from '@muster/protocol';
-import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
+import { labelAndEscape, machineLabel } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
@@ -13,12 +13,8 @@ type Group = UpdatesBody['groups'][number];
 export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
   const { groups, machines, absent = [] } = body;
   const nameOf = hostnameLookup(body);
-  const names = [
-    ...new Set([
-      ...groups.map(({ name }) => name),
-      ...[...machines, ...absent].flatMap(({ group }) => group ?? []),
-    ]),
-  ].sort();
+  const inUse = [...machines, ...absent].flatMap(({ group }) => group ?? []);
+  const names = [...new Set([...groups.map(({ name }) => name), ...inUse])].sort();
   const groupRows = names.map((name) => {
     const group = groups.find((each) => each.name === name);
     const own = machines.filter((each) => each.group === name);
@@ -50,14 +46,11 @@ export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boo
     '-',
     '',
   ]);
+  const header = ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'KERNEL', 'WHY'];
   return [
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
-    ...formatTable(
-      ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'KERNEL', 'WHY'],
-      [...rows, ...absentRows],
-      hasColour,
-    ),
+    ...formatTable(header, [...rows, ...absentRows], hasColour),
   ];
 }
 
@@ -102,9 +95,7 @@ export function updateReasonText(
   const progress =
     of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
   const parts = [problem, progress, why === ailment ? null : why];
-  return escapeControls(
-    withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf),
-  );
+  return labelAndEscape(parts.filter((part) => part !== null).join('; '), nameOf);
 }
 
 function groupState(

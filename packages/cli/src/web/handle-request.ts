@@ -41,8 +41,7 @@ export async function handleWebRequest(
     if (res.headersSent) return void res.destroy();
     const { status, code } =
       error instanceof ApiError ? error : { status: 502, code: 'unreachable' };
-    const message = messageOf(error);
-    sendJson(res, { error: { code, message } }, status);
+    sendJson(res, { error: { code, message: messageOf(error) } }, status);
   }
 }
 

@@ -16,10 +16,8 @@ export function trustedUids({ SUDO_UID: sudo = '' }: Context['environment']): Re
 export async function readPeerUid(connection: Connection): Promise<number | null> {
   // Read each table twice, because Linux can skip a row while other sockets close.
   for (const name of ['tcp', 'tcp6', 'tcp', 'tcp6']) {
-    const user = findPeerUid(
-      await readFile(`/proc/net/${name}`, 'utf8').catch(() => ''),
-      connection,
-    );
+    const table = await readFile(`/proc/net/${name}`, 'utf8').catch(() => '');
+    const user = findPeerUid(table, connection);
     if (user !== null) return user;
   }
   return null;

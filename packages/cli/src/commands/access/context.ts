@@ -73,9 +73,8 @@ function readRow(cluster: string, { environment, terminal }: Context): Row | nul
 function tableOf(rows: readonly Row[]): string[] {
   const cells = rows.map(({ isSelected, cluster, name, role, expiresAt, servers }) => {
     const hosts = servers.join(',').replaceAll('https://', '');
-    return [isSelected ? '*' : '', cluster, name, role, formatLocalDate(expiresAt), hosts].map(
-      escapeControls,
-    );
+    const until = formatLocalDate(expiresAt);
+    return [isSelected ? '*' : '', cluster, name, role, until, hosts].map(escapeControls);
   });
   return formatTable(['', 'CLUSTER', 'NAME', 'ROLE', 'UNTIL', 'SERVERS'], cells, false);
 }

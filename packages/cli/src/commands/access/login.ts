@@ -13,8 +13,8 @@ import { OperationError, UsageError } from '../../args/errors.ts';
 import { readToken } from '../../args/read-secret.ts';
 import type { Context } from '../../connection/context.ts';
 import { localApiSocket } from '../../connection/endpoint-option.ts';
-import { assertLoginNotExpired } from '../../connection/login-target.ts';
 import {
+  assertLoginNotExpired,
   clusterNamePattern,
   clusterNames,
   holdsOtherLogin,

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import type { LossesAcceptedBody, UnitBody } from '@muster/protocol';
+import type { LossesAcceptedBody } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
 import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
@@ -36,11 +36,7 @@ export function addBrakeCommand(program: Command, context: Context): void {
     .action((names: string[], options: Options) => release(context, names, options));
 }
 
-async function release(
-  context: Context,
-  names: readonly string[],
-  options: Options,
-): Promise<void> {
+async function release(context: Context, names: string[], options: Options): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const { absent } = await client.brake();
@@ -88,12 +84,9 @@ export async function printUnitsOfLostMachines(
 ): Promise<void> {
   const units = await client.units();
   for (const id of machines) {
-    for (const line of lostMachineUnitLines(id, unitsOn(units, id))) printLine(line);
+    const held = units.filter((unit) =>
+      unit.machines.some(({ machine, role }) => machine === id && role === 'holder'),
+    );
+    for (const line of lostMachineUnitLines(id, held)) printLine(line);
   }
-}
-
-function unitsOn(units: readonly UnitBody[], id: string): UnitBody[] {
-  return units.filter(({ machines }) =>
-    machines.some(({ machine, role }) => machine === id && role === 'holder'),
-  );
 }

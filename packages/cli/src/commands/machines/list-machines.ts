@@ -2,12 +2,7 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { forEachLimited, formatBytes } from '@muster/core';
-import type {
-  AbsentMachineBody,
-  MachineBody,
-  MachinesBody,
-  MachineUsageBody,
-} from '@muster/protocol';
+import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { collectValues } from '../../args/option-values.ts';
 import { assertNotStale } from '../../connection/api-errors.ts';
@@ -35,11 +30,12 @@ export function addListMachinesCommand(program: Command, context: Context): void
       const wanted = parseStateFilter(options, states);
       const metadata = readPairs(options.metadata ?? []);
       const client = context.connect();
-      const all = await client.allMachines();
+      const { machines, absent } = await client.allMachines();
       const isTable = options.output === 'table' || options.output === 'wide';
       const showsAbsent =
         wanted === null ? isTable && context.programName === 'musterctl' : wanted.has('absent');
-      const chosen = rowsOf(all, showsAbsent).filter(
+      const rows = showsAbsent ? [...machines, ...absent].sort(byId) : machines;
+      const chosen = rows.filter(
         (machine) =>
           (wanted === null || statesOfMachine(machine).some((state) => wanted.has(state))) &&
           hasPairs(machine, metadata),
@@ -50,8 +46,11 @@ export function addListMachinesCommand(program: Command, context: Context): void
         context.programName === 'musterctl'
           ? states.filter((state) => state !== 'present' && state !== 'away')
           : ['absent'];
-      const columns = withState(columnsFor(options, usage), chosen, shownStates);
-      await printList(context, columns, options, chosen);
+      const columns = columnsFor(options, usage);
+      // The column `state` is added if a machine has one of these states.
+      const showsState = chosen.some((machine) => shownStates.includes(stateOf(machine)));
+      const normal = showsState ? [...columns.normal, 'state'] : columns.normal;
+      await printList(context, { ...columns, normal }, options, chosen);
       assertNotStale(context);
     });
 }
@@ -59,11 +58,7 @@ export function addListMachinesCommand(program: Command, context: Context): void
 /** A row of the list. An absent machine has only a few of the fields of a present one. */
 type Row = MachineBody | AbsentMachineBody;
 
-function rowsOf({ machines, absent }: MachinesBody, showsAbsent: boolean): Row[] {
-  return showsAbsent
-    ? [...machines, ...absent].sort((a, b) => (a.id < b.id ? -1 : 1))
-    : [...machines];
-}
+const byId = (a: Row, b: Row): number => (a.id < b.id ? -1 : 1);
 
 type UsageById = ReadonlyMap<string, MachineUsageBody>;
 
@@ -86,54 +81,11 @@ async function requestUsage(
   return usage;
 }
 
-/** Adds the column `state` if a machine has one of these states. */
-function withState(
-  columns: Columns<Row>,
-  rows: readonly Row[],
-  shownStates: readonly string[],
-): Columns<Row> {
-  const isNeeded = rows.some((machine) => shownStates.includes(stateOf(machine)));
-  return isNeeded ? { ...columns, normal: [...columns.normal, 'state'] } : columns;
-}
-
 function isPresent(machine: Row): machine is MachineBody {
   return 'hostname' in machine;
 }
 
 const fields = Object.keys(columnsFor({ output: 'table', legend: true }).cells);
-
-const states = [
-  'present',
-  'cordoned',
-  'draining',
-  'drained',
-  'rebooting',
-  'checking',
-  'away',
-  'absent',
-] as const;
-
-function stateOf(machine: Row): (typeof states)[number] {
-  if (!isPresent(machine)) return 'absent';
-  if (machine.awaySince !== null) return 'away';
-  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
-}
-
-/** Returns all --state values that match a machine, such as both `present` and `drained`. */
-function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
-  if (!isPresent(machine)) return ['absent'];
-  const state = machine.awaySince === null ? 'present' : 'away';
-  return [
-    state,
-    ...(machine.cordon === null ? [] : (['cordoned'] as const)),
-    ...taskStates(machine),
-  ];
-}
-
-/** Returns the --state value of a running drain or reboot. A reboot that still waits has none. */
-function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
-  return task === null || task.state === 'waiting' ? [] : [task.state];
-}
 
 const colours = {
   present: 'green',
@@ -145,6 +97,28 @@ const colours = {
   away: 'yellow',
   absent: 'red',
 } as const;
+
+type State = keyof typeof colours;
+const states = Object.keys(colours);
+
+function stateOf(machine: Row): State {
+  if (!isPresent(machine)) return 'absent';
+  if (machine.awaySince !== null) return 'away';
+  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
+}
+
+/** Returns all --state values that match a machine, such as both `present` and `drained`. */
+function statesOfMachine(machine: Row): State[] {
+  if (!isPresent(machine)) return ['absent'];
+  const state = machine.awaySince === null ? 'present' : 'away';
+  const cordoned: State[] = machine.cordon === null ? [] : ['cordoned'];
+  return [state, ...cordoned, ...taskStates(machine)];
+}
+
+/** Returns the --state value of a running drain or reboot. A reboot that still waits has none. */
+function taskStates({ task }: MachineBody): State[] {
+  return task === null || task.state === 'waiting' ? [] : [task.state];
+}
 
 /** Groups --metadata values by key. As with MachineMetadata=, any value of a key matches. */
 function readPairs(pairs: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {

@@ -1,14 +1,15 @@
 import type { Command } from 'commander';
-import type { RebalancePlanBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client';
+import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
 import type { Context } from '../../connection/context.ts';
 import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
 import { formatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
-import { moveTableLines } from '../../output/rebalance-lines.ts';
-import type { WaitOptions } from '../../progress/poll-operation.ts';
-import { waitForRebalance } from '../../progress/wait-for-rebalance.ts';
+import { moveStartedLine, moveTableLines } from '../../output/rebalance-lines.ts';
+import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
 
 interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
@@ -62,14 +63,18 @@ async function run(context: Context, options: Options): Promise<void> {
   if (plan.obstacle !== null) {
     await printResult('hindered');
     throw new OperationError(
-      withMachineLabels(`nothing is moved now: ${plan.obstacle}`, machineOf),
+      `nothing is moved now: ${withMachineLabels(plan.obstacle, machineOf)}`,
     );
   }
   if (plan.moves.length === 0) {
     printLine('Nothing to move: every unit is where it would be placed now, or has to stay.');
     return printResult('nothing');
   }
-  for (const line of planLines(limited(plan, max), plan.moves.length)) printLine(line);
+  const { moves } = limited(plan, max);
+  const style = { machineOf, hasColour: terminal.hasColour };
+  for (const line of moveTableLines(moves, style)) printLine(line);
+  const more = plan.moves.length - moves.length;
+  if (more > 0) printLine(`${more} more would be moved without --max.`);
   if (options.dryRun === true) return printResult('planned');
   const begun = await client.beginRebalance({ limit: max, atOnce });
   if (!options.block || begun.result === 'nothing') return printResult(begun.result);
@@ -81,16 +86,64 @@ async function run(context: Context, options: Options): Promise<void> {
   }
   printLine('Done.');
   await printResult('done');
-
-  function planLines({ moves }: RebalancePlanBody, all: number): string[] {
-    const more = all - moves.length;
-    return [
-      ...moveTableLines(moves, { machineOf, hasColour: terminal.hasColour }),
-      ...(more === 0 ? [] : [`${more} more would be moved without --max.`]),
-    ];
-  }
 }
 
 function limited(plan: RebalancePlanBody, max: number | null): RebalancePlanBody {
   return max === null ? plan : { ...plan, moves: plan.moves.slice(0, max) };
+}
+
+type End = RebalanceBody['end'];
+
+interface Waiting extends WaitContext {
+  readonly machineOf: (id: string) => string;
+  readonly printLine: (line: string) => void;
+}
+
+/**
+ * Waits until a rebalance is over, and prints a line for each move when it begins.
+ * @throws {OperationError} if the rebalance fails, is stopped, or times out
+ * @throws {InterruptedError}
+ */
+async function waitForRebalance(client: ApiClient, waiting: Waiting): Promise<void> {
+  const { machineOf, printLine, timeout } = waiting;
+  const printed = new Set<string>();
+  const seen: { revision: number; end: End } = { revision: waiting.revision, end: null };
+  await pollOperationOrThrow({
+    throwsOnTimeout: true,
+    ...waiting,
+    ask: async (known, signal) => {
+      const answer = await client.rebalanceAfter(known, signal);
+      const hasEndedUnseen = known === 0 && answer.rebalance === null;
+      if (hasEndedUnseen) seen.end ??= await endInEvents(client, seen.revision, signal);
+      return answer;
+    },
+    pauseMs: () => 0,
+    isOver: ({ revision, rebalance }) => {
+      if (rebalance === null) return true;
+      Object.assign(seen, { revision, end: rebalance.end });
+      for (const move of rebalance.moves) {
+        const line = moveStartedLine(move, machineOf);
+        if (!printed.has(line)) printLine(line);
+        printed.add(line);
+      }
+      return rebalance.end?.type === 'failed' && rebalance.moves.length === 0;
+    },
+    timedOut: () => `it is not over after ${timeout} s, and goes on`,
+    goesOn: 'what was asked for goes on',
+  });
+  if (seen.end === null) return;
+  const what = seen.end.type === 'failed' ? 'nothing more is moved' : 'it was stopped';
+  throw new OperationError(`${what}: ${seen.end.reason}`);
+}
+
+/** Looks up how a rebalance ended in the events, in case its record vanished during an outage. */
+async function endInEvents(client: ApiClient, after: number, signal: AbortSignal): Promise<End> {
+  const types = ['rebalance-stopped', 'rebalance-failed', 'rebalance-over'];
+  for await (const line of client.events({ after: String(after), types, follow: false }, signal)) {
+    if (line.type !== 'event') continue;
+    const { type, reason } = line.event;
+    if (reason === null) return null;
+    return { type: type === 'rebalance-failed' ? 'failed' : 'stopped', reason };
+  }
+  return null;
 }

@@ -36,15 +36,9 @@ export function addSshCommand(program: Command, context: Context): void {
         const client = context.connect();
         const machine = await findTarget(client, sshTarget);
         context.close();
-        const login = {
-          host: addressOf(machine),
-          port: options.sshPort ?? null,
-          flags: [
-            ...(options.forwardAgent === true ? ['-A'] : []),
-            ...(options.tty === true ? ['-t'] : []),
-          ],
-          command: remote,
-        };
+        const { forwardAgent = false, tty = false, sshPort: port = null } = options;
+        const flags = [...(forwardAgent ? ['-A'] : []), ...(tty ? ['-t'] : [])];
+        const login = { host: addressOf(machine), port, flags, command: remote };
         const args = sshLoginArguments(command.optsWithGlobals<SshOptions>(), login);
         process.exitCode = await runSsh(args);
       },
@@ -98,9 +92,8 @@ async function unitOf(client: ApiClient, text: string): Promise<UnitDetailBody |
 
 function addressOf({ id, address, hostname }: MachineBody): string {
   if (address !== null) return address;
-  const shown = shortId(id);
   throw new OperationError(
-    `machine ${shown} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
+    `machine ${shortId(id)} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
   );
 }
 
@@ -118,16 +111,15 @@ interface SshTarget {
 function chooseSshMachine(
   { text, as }: SshTarget,
   machines: readonly MachineBody[],
-  unit: Pick<UnitBody, 'name' | 'machines' | 'isGlobal'> | null,
+  unit: UnitBody | null,
 ): MachineBody {
   const found = as === 'unit' ? [] : machines.filter((machine) => matchesMachine(machine, text));
-  const named = as === 'machine' ? null : unit;
-  if (found.length > 0 && named !== null) {
+  if (found.length > 0 && unit !== null) {
     throw new OperationError(
-      `"${text}" is machine ${found.map(describeMachine).join(', ')} and unit ${named.name}: choose with --machine or --unit`,
+      `"${text}" is machine ${found.map(describeMachine).join(', ')} and unit ${unit.name}: choose with --machine or --unit`,
     );
   }
-  if (named !== null) return machineOfUnit(named, machines);
+  if (unit !== null) return machineOfUnit(unit, machines);
   const [machine, ...others] = found;
   if (machine === undefined) throw new OperationError(`no ${nouns[as]} is "${text}"`);
   if (others.length === 0) return machine;
@@ -138,26 +130,20 @@ function chooseSshMachine(
 
 const nouns = { machine: 'machine', unit: 'unit', either: 'machine and no unit' };
 
-function machineOfUnit(
-  { name, machines: places, isGlobal }: Pick<UnitBody, 'name' | 'machines' | 'isGlobal'>,
-  machines: readonly MachineBody[],
-): MachineBody {
-  const ids = places.filter(({ role }) => role === 'holder').map(({ machine }) => machine);
-  const [id, ...others] = ids;
-  if (id === undefined) throw new OperationError(`unit ${name} is not on any machine`);
-  const holders = ids.map((each) => machines.find((machine) => machine.id === each) ?? each);
-  const [holder] = holders;
-  if (others.length > 0) {
-    const list = holders
-      .map((each) => (typeof each === 'string' ? each : describeMachine(each)))
-      .join(', ');
+function machineOfUnit(unit: UnitBody, machines: readonly MachineBody[]): MachineBody {
+  const { name, isGlobal } = unit;
+  const ids = unit.machines.filter(({ role }) => role === 'holder').map(({ machine }) => machine);
+  if (ids.length === 0) throw new OperationError(`unit ${name} is not on any machine`);
+  const holders = ids.map((id) => machines.find((machine) => machine.id === id));
+  if (ids.length > 1) {
+    const list = holders.map((holder, i) => (holder ? describeMachine(holder) : ids[i])).join(', ');
     const kind = isGlobal ? 'global and ' : '';
     throw new OperationError(
       `unit ${name} is ${kind}on ${ids.length} machines: ${list}; choose one with --machine`,
     );
   }
-  if (holder !== undefined && typeof holder !== 'string') return holder;
-  throw new OperationError(`machine ${id}, which has unit ${name}, is not present`);
+  if (holders[0] !== undefined) return holders[0];
+  throw new OperationError(`machine ${ids[0]}, which has unit ${name}, is not present`);
 }
 
 function describeMachine({ id, address, hostname }: MachineBody): string {

@@ -79,26 +79,17 @@ export function addLimitsCommand(program: Command, context: Context): void {
 async function set(context: Context, project: string, options: SetOptions): Promise<void> {
   const { terminal, connect } = context;
   const { output, memory, cpus, units, ports, hosts, machines, denyAddresses, force } = options;
-  const all = {
-    memoryBytes: memory,
-    milliCpus: cpus,
-    units,
-    ports,
-    hosts,
-    machines,
-    denyAddresses,
-  };
+  const lists = { ports, hosts, machines, denyAddresses };
+  const all = { memoryBytes: memory, milliCpus: cpus, units, ...lists };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
   if (given.length === 0)
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
   const body = await connect()
     .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
     .catch(throwUpgradeHint);
-  if (output !== 'text') await printData(terminal, output, body);
-  else
-    terminal.print(
-      `Project ${project} is confined. Its names begin with ${projectPrefix(project)}.`,
-    );
+  const text = `Project ${project} is confined. Its names begin with ${projectPrefix(project)}.`;
+  if (output === 'text') terminal.print(text);
+  else await printData(terminal, output, body);
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);
 }
 

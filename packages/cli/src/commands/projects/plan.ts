@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { exitStatus, ExitStatusError, OperationError } from '../../args/errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { escapeControls } from '../../output/plain-text.ts';
+import { labelAndEscape } from '../../output/machine-label.ts';
 import { printData } from '../../output/print-data.ts';
 import { stuckMessage } from '../../projects/failure-logs.ts';
 import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
@@ -33,11 +32,8 @@ export function addPlanCommand(program: Command, context: Context): void {
         hasChanges || base === 0 ? null : await client.rollout(change.project, revision);
       const isStuck = rollout?.state === 'stuck';
       if (isStuck) {
-        const text = withMachineLabels(
-          stuckMessage(rollout, programName, false),
-          planned.machineOf,
-        );
-        terminal.printError(escapeControls(`warning: ${text}`));
+        const text = stuckMessage(rollout, programName, false);
+        terminal.printError(`warning: ${labelAndEscape(text, planned.machineOf)}`);
       }
       if ((hasChanges || isStuck) && options.exitCode === true)
         throw new ExitStatusError(exitStatus.hasChanges);

@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
+import type { EtcdMaintenanceBody } from '@muster/protocol';
+import { OperationError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
-import { maintainServers } from '../../servers/maintain-servers.ts';
+import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import { serverColumns, serverTableNotes } from '../../servers/server-table.ts';
 
 export function addServersCommand(program: Command, context: Context): void {
@@ -16,13 +18,7 @@ export function addServersCommand(program: Command, context: Context): void {
   servers
     .command('maintain')
     .description('restart or defragment etcd where that waits for you')
-    .action((_, command: Command) =>
-      maintainServers(
-        context.connect(),
-        context.terminal,
-        command.optsWithGlobals<{ timeout?: number }>().timeout,
-      ),
-    );
+    .action((_, command: Command) => maintainServers(context, command.optsWithGlobals()));
 }
 
 async function listServers(context: Context, options: ListOptions): Promise<void> {
@@ -31,4 +27,55 @@ async function listServers(context: Context, options: ListOptions): Promise<void
   await printList(context, columns, options, body.servers);
   const isTable = options.output === 'table' || options.output === 'wide';
   if (isTable && options.legend) context.terminal.print(serverTableNotes(body).join('\n'));
+}
+
+type Next = EtcdMaintenanceBody['next'];
+
+const doing = { restart: 'Restarting', defragment: 'Defragmenting' } as const;
+
+/** How long an outage may last. A single server may try new settings for a minute, then revert. */
+const outageTimeoutMs = 180_000;
+
+/**
+ * Approves the pending restarts and defragmentations of etcd one by one, until none is due.
+ * @param timeout - the value of --timeout, in seconds
+ * @throws {OperationError} if one fails, or the next cannot begin
+ */
+async function maintainServers(
+  { connect, terminal }: Context,
+  { timeout }: { readonly timeout?: number },
+): Promise<void> {
+  const client = connect();
+  const { servers } = await client.servers().catch(throwUpgradeHint);
+  const nameOf = (id: string): string => servers.find(({ machine }) => machine === id)?.name ?? id;
+  let last = '';
+  const isOver = ({ next }: { readonly next: Next }): boolean => {
+    if (next === null) return true;
+    const { machine, work, state, why } = next;
+    if (state === 'failed' || state === 'blocked') {
+      const what = state === 'failed' ? 'has failed' : 'cannot go on';
+      throw new OperationError(`the maintenance of etcd on ${nameOf(machine)} ${what}: ${why}`);
+    }
+    const line = `${doing[work]} etcd on ${nameOf(machine)}.`;
+    if (state === 'working' && line !== last) terminal.print((last = line));
+    return false;
+  };
+  if (isOver(await client.maintainEtcd())) return terminal.print('No maintenance is due.');
+  await pollOperationOrThrow({
+    terminal,
+    timeout,
+    outageTimeoutMs,
+    // Use a dummy revision: these responses have none, as they must also work when etcd is full.
+    revision: 0,
+    ask: async () => {
+      const answer = await client.etcdMaintenance();
+      const isWaiting = answer.next?.state === 'unconfirmed' || answer.next?.state === 'due';
+      return { revision: 0, ...(isWaiting ? await client.maintainEtcd() : answer) };
+    },
+    pauseMs: () => 1000,
+    isOver,
+    timedOut: () => `it is not over after ${timeout} s; what has begun goes on`,
+    goesOn: 'what has begun goes on',
+  });
+  terminal.print('No more maintenance is due.');
 }

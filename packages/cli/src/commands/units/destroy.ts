@@ -16,8 +16,7 @@ import {
   splitWaitedAndTriggered,
   throwOnConflicts,
 } from '../../units/change-units.ts';
-import { printLeftoverDataNotice } from '../../units/data-notice.ts';
-import { printManualChangeNotice } from '../../units/notices.ts';
+import { printLeftoverDataNotice, printManualChangeNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends UnitWaitOptions, ConfirmOptions {
@@ -53,18 +52,15 @@ function destroyProject(context: Context, project: string, options: Options): Pr
   return applyProject(context, change, { ...options, ...limit, output });
 }
 
-async function destroyUnits(
-  context: Context,
-  args: readonly string[],
-  options: Options,
-): Promise<void> {
+async function destroyUnits(context: Context, args: string[], options: Options): Promise<void> {
+  const { terminal, programName } = context;
   const client = context.connect();
   const reporter = await openReporter(context, options);
   const { units, problems } = await resolveUnitArguments(context, reporter, args);
   const names = units.map(({ name }) => name);
   // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
-  if (context.terminal.canPrompt && units.length > 1 && args.some(isPattern))
-    await confirm(context.terminal, options, `Destroy ${shortNameList(names)}?`);
+  if (terminal.canPrompt && units.length > 1 && args.some(isPattern))
+    await confirm(terminal, options, `Destroy ${shortNameList(names)}?`);
   const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
   const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
   printManualChangeNotice(context, results);
@@ -76,20 +72,15 @@ async function destroyUnits(
   }
   const { waited, triggered } = splitWaitedAndTriggered(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
-    context.programName,
+    programName,
     () => options.block && !isHeld,
   );
   for (const unit of triggered) reporter.triggered(unit, 'destroy');
-  if (isHeld) context.terminal.printError(restoreHoldNotice);
-  await waitForUnits(
-    { client, terminal: context.terminal, reporter },
-    { units: waited, until: 'absent', afterRevision: revision, limitMs: waitTimeoutMs(options) },
-  );
+  if (isHeld) terminal.printError(restoreHoldNotice);
+  const wait = { units: waited, afterRevision: revision, limitMs: waitTimeoutMs(options) };
+  await waitForUnits(context, reporter, { ...wait, until: 'absent' });
   throwOnConflicts(results);
   if (problems > 0) {
-    throw alreadyReportedError(
-      context.programName,
-      `${problems} of the arguments could not be done`,
-    );
+    throw alreadyReportedError(programName, `${problems} of the arguments could not be done`);
   }
 }

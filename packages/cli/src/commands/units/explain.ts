@@ -24,30 +24,23 @@ export function addExplainCommand(program: Command, context: Context): void {
     .option('-l, --full', 'show a line for each machine, with its whole id')
     .addOption(formatOption())
     .action(async (args: string[], options: Options) => {
-      const { found, problems } = await explainAll(context.connect(), args);
+      const client = context.connect();
+      const problems: string[] = [];
+      const found: ExplanationBody[] = [];
+      for (const name of await namesOf(client, args, problems)) {
+        try {
+          found.push(await client.explain(name));
+        } catch (error) {
+          if (!(error instanceof ApiError) || error.status !== 404) throw error;
+          problems.push(error.message);
+        }
+      }
       await print(context, found, options);
       for (const problem of problems) context.terminal.printError(problem);
       if (problems.length > 0) {
         throw new OperationError(`${problems.length} of the arguments could not be explained`);
       }
     });
-}
-
-async function explainAll(
-  client: ApiClient,
-  args: readonly string[],
-): Promise<{ found: readonly ExplanationBody[]; problems: readonly string[] }> {
-  const problems: string[] = [];
-  const found: ExplanationBody[] = [];
-  for (const name of await namesOf(client, args, problems)) {
-    try {
-      found.push(await client.explain(name));
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== 404) throw error;
-      problems.push(error.message);
-    }
-  }
-  return { found, problems };
 }
 
 /** Returns each name once. @param problems - receives a message for each pattern without a match */

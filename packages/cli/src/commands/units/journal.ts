@@ -1,18 +1,27 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client';
+import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
+import { realTimer } from '@muster/core';
+import { journalPositionAfter } from '@muster/protocol';
+import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
 import { InterruptedError, OperationError, UsageError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import { parseCount } from '../../args/option-values.ts';
+import { isUnavailableError } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
+import { hostNameRefresher } from '../../connection/host-names.ts';
 import { isPattern, unitNameOf } from '../../directory/file-names.ts';
-import { mergedJournalFormats } from '../../output/journal-lines.ts';
+import {
+  formatJournalEntry,
+  mergedJournalFormats,
+  missingJournalMessage,
+} from '../../output/journal-lines.ts';
+import { machineLabel, shortId } from '../../output/machine-label.ts';
 import { formatTable } from '../../output/table.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
-import { showMergedJournal } from '../../units/merged-journal.ts';
 
 interface Options extends Omit<JournalOptions, 'lines'> {
   readonly lines?: number | 'all';
@@ -57,11 +66,7 @@ export function addJournalCommand(program: Command, context: Context): void {
     .option('--merge', 'for one unit: add the lines from its earlier machines');
 }
 
-async function showJournal(
-  context: Context,
-  args: readonly string[],
-  options: Options,
-): Promise<void> {
+async function showJournal(context: Context, args: string[], options: Options): Promise<void> {
   const { machine, lines, project, merge = false, ...texts } = options;
   if (args.length === 0 && project === undefined)
     throw new UsageError('name a unit, a pattern or --project');
@@ -127,14 +132,9 @@ async function showOne(context: Context, unit: string, query: Query): Promise<vo
 
 function inFleetsWords(error: unknown, name: string): unknown {
   if (!(error instanceof ApiError)) return error;
-  switch (error.code) {
-    case 'not-found':
-      return new OperationError(`Unit ${name} does not exist.`, { cause: error });
-    case 'not-placed':
-      return new OperationError(`Unit ${name} does not appear to be running.`, { cause: error });
-    default:
-      return error;
-  }
+  if (error.code !== 'not-found' && error.code !== 'not-placed') return error;
+  const problem = error.code === 'not-found' ? 'does not exist' : 'does not appear to be running';
+  return new OperationError(`Unit ${name} ${problem}.`, { cause: error });
 }
 
 /** Builds the error message that lists a unit's machines, so that the user can pick one. */
@@ -157,4 +157,92 @@ function parseLines(text: string): Options['lines'] {
 function parseFormat(text: string): string {
   if (/^[a-z][a-z-]*$/.test(text)) return text;
   throw new InvalidArgumentError('It must be an output format of journalctl(1).');
+}
+
+const retryMs = 1000;
+
+interface Plan {
+  readonly request: JournalRequest & { readonly lines: number | null };
+  readonly format: string;
+  readonly signal: AbortSignal;
+}
+
+/** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
+async function showMergedJournal(context: Context, plan: Plan): Promise<void> {
+  const { terminal } = context;
+  const { request, format } = plan;
+  const hostOf = hostFinder(context);
+  // Each machine sends its last N lines. The client trims the merged list to save server memory.
+  let limit = request.lines;
+  let isComplete = true;
+  const texts: string[] = [];
+  for await (const lines of resumedLines(context, plan)) {
+    for (const line of lines) {
+      if (line.type === 'error') throw new ApiError(400, { error: line });
+      if (line.type === 'entry')
+        texts.push(`${formatJournalEntry(line, format, await hostOf(line.machine))}\n`);
+      if (line.type === 'missing') {
+        terminal.printError(missingJournalMessage(line, await hostOf(line.machine), Date.now()));
+        isComplete &&= line.leftAt !== null;
+      }
+      if (limit !== null && (line.type === 'current' || texts.length > 2 * limit)) {
+        texts.splice(0, texts.length - limit);
+      }
+      if (line.type === 'current') limit = null;
+    }
+    if (limit !== null) continue;
+    while (texts.length > 0) await terminal.write(Buffer.from(texts.splice(0, 10_000).join('')));
+  }
+  if (!isComplete && request.follow !== true) throw new OperationError('the journal is incomplete');
+}
+
+/** Streams the merged journal. With --follow, it reconnects and resumes after the last line. */
+async function* resumedLines(
+  { terminal, connect }: Context,
+  { request, signal }: Plan,
+): AsyncGenerator<JournalLine[]> {
+  const positions = new Map<string, JournalPosition>();
+  let beganAt: number | null = null;
+  let isReported = false;
+  while (!signal.aborted) {
+    const next: JournalRequest =
+      beganAt === null
+        ? request
+        : { ...request, resume: { beganAt, positions: [...positions.values()] } };
+    try {
+      for await (const lines of connect().mergedJournal(next, signal)) {
+        isReported = false;
+        for (const line of lines) notePosition(positions, line);
+        beganAt ??= lines.find((line) => line.type === 'current')?.beganAt ?? null;
+        yield lines;
+      }
+      if (beganAt !== null && request.follow !== true) return;
+      throw new UnreachableError('musterd ended the journal early');
+    } catch (error) {
+      if (signal.aborted) return;
+      if (beganAt === null || request.follow !== true || !isUnavailableError(error)) throw error;
+      if (!isReported) terminal.printError(`-- ${error.message}; trying again --`);
+      isReported = true;
+    }
+    await realTimer.sleep(retryMs, signal);
+  }
+}
+
+function notePosition(positions: Map<string, JournalPosition>, line: JournalLine): void {
+  if (line.type === 'position') positions.set(line.position.machine, line.position);
+  if (line.type !== 'entry') return;
+  const position = positions.get(line.machine);
+  if (position !== undefined) positions.set(line.machine, journalPositionAfter(position, line));
+}
+
+/** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */
+function hostFinder({ environment, connect }: Context): (id: string) => Promise<string> {
+  const seen = new Set<string>();
+  return async (id) => {
+    if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);
+    if (!seen.has(id) && machineLabel(id, null, false) === shortId(id))
+      await hostNameRefresher()(connect());
+    seen.add(id);
+    return machineLabel(id, null, false);
+  };
 }

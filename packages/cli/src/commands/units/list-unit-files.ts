@@ -15,10 +15,8 @@ import { machineLabeler } from '../../output/machine-label.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
 export function addListUnitFilesCommand(program: Command, context: Context): void {
-  withUnitFilters(
-    withListOptions(program.command('list-unit-files'), fields),
-    'desired or current state',
-  )
+  const command = withListOptions(program.command('list-unit-files'), fields);
+  withUnitFilters(command, 'desired or current state')
     .description('list all stored units with their desired state')
     .argument('[unit...]', 'only units with these names or patterns')
     .action(async (args: string[], options: ListOptions & FilterOptions) => {

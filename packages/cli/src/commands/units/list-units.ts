@@ -1,10 +1,14 @@
 import type { Command } from 'commander';
 import { assertNotStale } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
-import { unitGroupColumnNames, unitGroupListSpec } from '../../lists/group-list.ts';
 import { withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
-import { unitColumnNames, unitListSpec } from '../../lists/unit-list.ts';
+import {
+  unitColumnNames,
+  unitGroupColumnNames,
+  unitGroupListSpec,
+  unitListSpec,
+} from '../../lists/unit-list.ts';
 import type { UnitListOptions, UnitListSpec } from '../../lists/unit-list.ts';
 
 interface Options extends UnitListOptions {
@@ -12,10 +16,9 @@ interface Options extends UnitListOptions {
 }
 
 export function addListUnitsCommand(program: Command, context: Context): void {
+  const fields = [...new Set([...unitColumnNames, ...unitGroupColumnNames])];
   withUnitFilters(
-    withListOptions(program.command('list-units'), [
-      ...new Set([...unitColumnNames, ...unitGroupColumnNames]),
-    ]),
+    withListOptions(program.command('list-units'), fields),
     'load, active or sub state, unhealthy, kept or pending',
   )
     .description('list running, failed and pending units')

@@ -10,6 +10,6 @@ export function addLoadCommand(program: Command, context: Context): void {
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
     .action((args: string[], options: LaunchOptions) =>
-      launchUnits(context, { verb: 'load', args, desiredState: 'loaded', options }),
+      launchUnits(context, { args, desiredState: 'loaded', options }),
     );
 }

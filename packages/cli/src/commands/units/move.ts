@@ -47,11 +47,8 @@ async function move(
     if (!(error instanceof ApiError) || error.code !== 'leaves-data')
       return throwUpgradeHint(error);
     terminal.printError(`warning: ${escapeControls(error.message)}`);
-    await confirm(
-      terminal,
-      request,
-      `Move it, to run with what ${escapeControls(nameOf(machine))} has?`,
-    );
+    const question = `Move it, to run with what ${escapeControls(nameOf(machine))} has?`;
+    await confirm(terminal, request, question);
     return client.moveUnit(name, machine, { leaveData: true });
   });
   const { result, revision, units } = begun;
@@ -74,8 +71,7 @@ async function move(
     const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
     const limitMs = waitTimeoutMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
-    await waitForUnits({ client, terminal, reporter }, plan);
-    return;
+    return waitForUnits(context, reporter, plan);
   }
   const others = units.filter((unit) => unit !== name);
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;

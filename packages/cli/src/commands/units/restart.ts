@@ -6,7 +6,7 @@ import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
 import type { UnitDecision } from '../../units/change-units.ts';
-import type { SelectableUnit } from '../../units/fetch-units.ts';
+import type { SelectableUnit } from '../../units/select-units.ts';
 
 interface RestartOptions extends UnitWaitOptions {
   readonly machine?: readonly string[];
@@ -14,10 +14,8 @@ interface RestartOptions extends UnitWaitOptions {
 }
 
 export function addRestartCommand(program: Command, context: Context): void {
-  withMachineOption(
-    withUnitWaitOptions(program.command('restart')),
-    'only this machine (repeatable)',
-  )
+  const command = withUnitWaitOptions(program.command('restart'));
+  withMachineOption(command, 'only this machine (repeatable)')
     .description('restart units on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')

@@ -9,8 +9,11 @@ import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { openReporter, waitTimeoutMs, withUnitWaitOptions } from '../../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from '../../units/change-units.ts';
-import { printLeftoverDataNotice } from '../../units/data-notice.ts';
-import { printManualChangeNotice, rollingWait } from '../../units/notices.ts';
+import {
+  printLeftoverDataNotice,
+  printManualChangeNotice,
+  rollingWait,
+} from '../../units/notices.ts';
 import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
@@ -52,8 +55,7 @@ async function scale(
   // Prefix the template's directory, so that the template file is found for each instance.
   const args = plan.start.map((instance) => path.join(path.dirname(template), instance));
   if (args.length + plan.destroy.length === 0) {
-    context.terminal.printError(`${name} has ${count} instances already`);
-    return;
+    return context.terminal.printError(`${name} has ${count} instances already`);
   }
   if (plan.destroy.length > 0)
     printLeftoverDataNotice(context, await context.connect().homes(), plan.destroy);
@@ -78,7 +80,6 @@ async function carryOut(
 ): Promise<void> {
   const client = context.connect();
   const reporter = await openReporter(context, options);
-  const output = { client, terminal: context.terminal, reporter };
   const limitMs = waitTimeoutMs(options);
   const started =
     args.length === 0
@@ -95,18 +96,9 @@ async function carryOut(
   const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));
   const down = splitWaitedAndTriggered(gone, context.programName, () => options.block);
   for (const unit of down.triggered) reporter.triggered(unit, 'destroy');
-  await waitForUnits(output, {
-    units: down.waited,
-    until: 'absent',
-    afterRevision: destroyed.revision,
-    limitMs,
-  });
-  await waitForUnits(output, {
-    units: up.waited,
-    until: 'launched',
-    ...rollingWait(named),
-    afterRevision: started.revision,
-    limitMs,
-  });
+  const removal = { units: down.waited, afterRevision: destroyed.revision, limitMs };
+  await waitForUnits(context, reporter, { ...removal, until: 'absent' });
+  const launch = { units: up.waited, afterRevision: started.revision, limitMs };
+  await waitForUnits(context, reporter, { ...launch, until: 'launched', ...rollingWait(named) });
   throwOnConflicts([...started.results, ...destroyed.units]);
 }

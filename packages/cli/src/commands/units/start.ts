@@ -13,8 +13,7 @@ export function addStartCommand(program: Command, context: Context): void {
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LaunchOptions & { readonly dryRun?: boolean }) => {
-      const plan = { args, desiredState: 'launched' } as const;
-      if (options.dryRun === true) return printPlacementDryRun(context, { ...plan, options });
-      return launchUnits(context, { ...plan, verb: 'start', options });
+      const plan = { args, desiredState: 'launched', options } as const;
+      return (options.dryRun === true ? printPlacementDryRun : launchUnits)(context, plan);
     });
 }

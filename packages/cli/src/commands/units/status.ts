@@ -13,7 +13,7 @@ import { describeDownload } from '@muster/core/files';
 import { keptCopyNote } from '@muster/core/recovery';
 import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
 import { exitStatus, ExitStatusError } from '../../args/errors.ts';
-import { behaviourByProgram } from '../../args/program-behaviour.ts';
+import { behaviourByProgram } from '../../args/program-name.ts';
 import { assertNotStale, isUnavailableError } from '../../connection/api-errors.ts';
 import type { Context } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
@@ -26,17 +26,11 @@ import { formatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
-import { fetchUnitsIncludingKept } from '../../units/fetch-units.ts';
-import { selectUnits } from '../../units/select-units.ts';
+import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
 import { rebootStatusLines } from '../../updates/update-lines.ts';
 
 interface Options extends OutputOptions {
   readonly machine?: string;
-}
-
-interface StatusRequest {
-  readonly args: readonly string[];
-  readonly options: Options;
 }
 
 export function addStatusCommand(program: Command, context: Context): void {
@@ -49,11 +43,9 @@ export function addStatusCommand(program: Command, context: Context): void {
       `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
     .addOption(formatOption())
-    .action((args: string[], options: Options) => {
-      return args.length === 0
-        ? showCluster(context, options)
-        : showUnits(context, { args, options });
-    });
+    .action((args: string[], options: Options) =>
+      args.length === 0 ? showCluster(context, options) : showUnits(context, args, options),
+    );
 }
 
 async function showCluster(context: Context, { output }: Options): Promise<void> {
@@ -103,38 +95,32 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
 }
 
 /** Prints what the cluster knows about each unit. It sends no request to the machines. */
-async function showData(context: Context, { args, options }: StatusRequest): Promise<void> {
-  const { output } = options;
+async function showData(context: Context, args: string[], output: 'json' | 'yaml'): Promise<void> {
   const client = context.connect();
   const { terminal } = context;
-  if (output === 'text') return;
   const { units, missing } = selectUnits(args, await fetchUnitsIncludingKept(client, args));
   // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
-  await printData(
-    terminal,
-    output,
-    details.filter((unit) => unit !== null),
-  );
+  const existing = details.filter((unit) => unit !== null);
+  await printData(terminal, output, existing);
   for (const name of missing) terminal.printError(`Unit ${name} does not exist.`);
   if (missing.length > 0) throw new ExitStatusError(unknownStatus(context));
 }
 
 /** @throws {ExitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
-async function showUnits(context: Context, request: StatusRequest): Promise<void> {
-  const show = request.options.output === 'text' ? showStatus : showData;
+async function showUnits(context: Context, args: string[], options: Options): Promise<void> {
   try {
-    await show(context, request);
+    if (options.output === 'text') await showStatus(context, args, options);
+    else await showData(context, args, options.output);
   } catch (error) {
     if (!isUnavailableError(error)) throw error;
     throw new ExitStatusError(unknownStatus(context), error.message, { cause: error });
   }
 }
 
-async function showStatus(context: Context, { args, options }: StatusRequest): Promise<void> {
-  const { machine } = options;
+async function showStatus(context: Context, args: string[], { machine }: Options): Promise<void> {
   const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
@@ -164,9 +150,8 @@ async function showStatus(context: Context, { args, options }: StatusRequest): P
       isFirst = false;
       const detail = programName === 'fleetctl' ? null : await client.unit(unit.name);
       const kept = keptOn.includes(machineId) && programName !== 'fleetctl' ? [keptCopyNote] : [];
-      await terminal.write(
-        Buffer.from(withNotes(text, [...kept, ...clusterNotes(detail, machineId)])),
-      );
+      const notes = [...kept, ...clusterNotes(detail, machineId)];
+      await terminal.write(Buffer.from(withNotes(text, notes)));
       const status = exitStatusFromSystemctl(text) || checkStatusOf(detail, machineId);
       statuses.push(status);
       if (status !== 0 && behaviourByProgram[programName].stopsAtFirstStatus)
@@ -196,8 +181,7 @@ function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   return [
     ...reservationNotes(unit.file, unit.name),
     ...(state?.port === undefined ? [] : [`its port is ${state.port} (Ports=auto)`]),
-    ...(state === undefined ? [] : runNotes(state)),
-    ...(state === undefined ? [] : endNotes(state)),
+    ...(state === undefined ? [] : [...runNotes(state), ...endNotes(state)]),
     ...(download === null ? [] : [download]),
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),

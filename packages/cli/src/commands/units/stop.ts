@@ -9,8 +9,8 @@ import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { changeUnits } from '../../units/change-units.ts';
 import type { UnitDecision } from '../../units/change-units.ts';
-import type { SelectableUnit } from '../../units/fetch-units.ts';
 import { stopResumesChangeWarning } from '../../units/notices.ts';
+import type { SelectableUnit } from '../../units/select-units.ts';
 
 export function addStopCommand(program: Command, context: Context): void {
   withUnitWaitOptions(program.command('stop'))

@@ -6,7 +6,6 @@ import { throwOnConflicts } from '../../units/change-units.ts';
 import { submitUnits } from '../../units/submit-units.ts';
 
 interface Options extends UnitReportOptions {
-  readonly replace?: boolean;
   readonly rolling?: boolean;
 }
 

@@ -2,7 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { quadletUnitName, usageSampleCacheMs, usageBetweenSamples } from '@muster/core';
+import {
+  escapeControls,
+  formatBytes,
+  groupBy,
+  quadletUnitName,
+  usageBetweenSamples,
+  usageSampleCacheMs,
+} from '@muster/core';
 import type { CopyUsage } from '@muster/core';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
 import { OperationError } from '../../args/errors.ts';
@@ -14,15 +21,9 @@ import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';
-import type { ListOptions } from '../../lists/list.ts';
-import {
-  missingUsageWarnings,
-  sortUsageRows,
-  usageColumns,
-  usageSortKeys,
-} from '../../lists/usage-list.ts';
-import type { UsageSortKey } from '../../lists/usage-list.ts';
+import type { Columns, ListOptions } from '../../lists/list.ts';
 import type { LiveScreen } from '../../output/live-screen.ts';
+import { machineLabel } from '../../output/machine-label.ts';
 import { pluralize } from '../../output/plain-text.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
@@ -61,10 +62,8 @@ async function top(context: Context, args: readonly string[], options: Options):
   const columns = usageColumns(options.full === true);
   const copiesOf = (before: UsageBody, after: UsageBody): CopyUsage[] => {
     const copies = usageBetweenSamples(before.machines, after.machines);
-    return sortUsageRows(
-      filterByUnit(names, copies, ({ unit }) => unit),
-      options.sort,
-    );
+    const chosen = filterByUnit(names, copies, ({ unit }) => unit);
+    return sortUsageRows(chosen, options.sort);
   };
   const first = await read();
   await assertKnown(client, names, first);
@@ -86,9 +85,8 @@ async function top(context: Context, args: readonly string[], options: Options):
   await printList(context, columns, options, copiesOf(first, second));
   for (const line of missingUsageWarnings(second)) context.terminal.printError(line);
   if (second.missing.length > 0) {
-    throw new OperationError(
-      `the units of ${pluralize(second.missing.length, 'machine')} are missing`,
-    );
+    const machines = pluralize(second.missing.length, 'machine');
+    throw new OperationError(`the units of ${machines} are missing`);
   }
 }
 
@@ -142,4 +140,66 @@ async function refresh(
     }
     await sleep(Math.max(refreshMs, performance.now() - began), undefined, { signal });
   }
+}
+
+const figures = {
+  cpu: 'cpus',
+  memory: 'memoryBytes',
+  limit: 'memoryMaxBytes',
+  tasks: 'tasks',
+  read: 'readBytesPerSecond',
+  write: 'writtenBytesPerSecond',
+  oom: 'oomKills',
+} as const;
+
+type UsageSortKey = 'unit' | 'machine' | keyof typeof figures;
+const usageSortKeys = ['unit', 'machine', ...Object.keys(figures)];
+
+/** Sorts the rows of `top`. Numeric columns are descending, with unmeasured values last. */
+function sortUsageRows(copies: readonly CopyUsage[], order: UsageSortKey): CopyUsage[] {
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  const label = ({ machine }: CopyUsage): string => machineLabel(machine, null, false);
+  const first = (a: CopyUsage, b: CopyUsage): number => {
+    if (order === 'unit') return 0;
+    if (order === 'machine') return compare(label(a), label(b));
+    return (b[figures[order]] ?? -1) - (a[figures[order]] ?? -1);
+  };
+  return copies.toSorted(
+    (a, b) => first(a, b) || compare(a.unit, b.unit) || compare(label(a), label(b)),
+  );
+}
+
+const size = (bytes: number | null): string =>
+  bytes === null ? '-' : formatBytes(Math.round(bytes));
+
+function usageColumns(isFull: boolean): Columns<CopyUsage> {
+  const cells: Columns<CopyUsage>['cells'] = {
+    unit: ({ unit }) => escapeControls(unit),
+    machine: ({ machine }) => machineLabel(machine, null, isFull),
+    cpu: ({ cpus }) => (cpus === null ? '-' : `${Math.round(cpus * 100)}%`),
+    memory: ({ memoryBytes }) => size(memoryBytes),
+    limit: ({ memoryMaxBytes }) => size(memoryMaxBytes),
+    tasks: ({ tasks }) => String(tasks ?? '-'),
+    'read/s': ({ readBytesPerSecond }) => size(readBytesPerSecond),
+    'write/s': ({ writtenBytesPerSecond }) => size(writtenBytesPerSecond),
+    oom: ({ oomKills }) => {
+      const text = String(oomKills ?? '-');
+      return (oomKills ?? 0) > 0 ? { text, colour: 'red' } : text;
+    },
+  };
+  const names = Object.keys(cells);
+  return { cells, normal: names, wide: names, nameOf: ({ unit }) => escapeControls(unit) };
+}
+
+/** Warns of machines that reported no usage, with at most `most` lines per error code. */
+function missingUsageWarnings({ missing }: UsageBody, most = Infinity): string[] {
+  return [...groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
+    ...same
+      .slice(0, most)
+      .map(
+        ({ machine, why }) =>
+          `warning: ${machineLabel(machine, null, false)} ${escapeControls(why)}`,
+      ),
+    ...(same.length > most ? [`warning: the same for ${same.length - most} more`] : []),
+  ]);
 }

@@ -8,7 +8,7 @@ import {
   templateOf,
   TextEncodingError,
 } from '@muster/core';
-import type { KnownUnit, SystemdFinding } from '@muster/core';
+import type { KnownUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { OperationError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
@@ -183,16 +183,22 @@ async function verifySources(
   const texts = new Map(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );
-  const systemdFindings = await askSystemd(texts, path);
+  // If systemd-analyze is missing or temporary files cannot be written, only muster's checks apply.
+  const analysis = analyzeUnits(texts, { path, limitMs: analyzeTimeoutMs });
+  const systemdFindings = await analysis.catch(() => null);
   const refusals = checkQuadlets(texts);
   const parted = splitNetworkWarnings(texts);
-  const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
+  // For cross-unit checks, the other verified files are treated as if they were submitted.
+  const findUnit = (name: string): KnownUnit | null => {
+    const file = tryParseUnitFile(texts.get(name));
+    return file && { file, isWanted: true };
+  };
   const onlyNew = withoutRepeats();
   return read.flatMap(({ name, file, content, merged }) => {
     const findings =
       typeof content === 'string'
         ? verifyUnit(name, content, {
-            systemdFindings: systemdFindings.get(name),
+            systemdFindings: systemdFindings?.get(name),
             findUnit,
             podmanRefusal: refusals.get(name),
             networkWarnings: parted.get(name),
@@ -226,27 +232,6 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
       for (const finding of fresh) reported.add(lineText(finding));
       return fresh;
     });
-}
-
-/** Parses another verified file for cross-unit checks. It is treated as if it were submitted. */
-function readKnownUnit(text: string | undefined): KnownUnit | null {
-  const file = tryParseUnitFile(text);
-  return file && { file, isWanted: true };
-}
-
-/**
- * Runs systemd-analyze. Returns no findings if it is missing or temporary files cannot be written,
- * in which case muster's own checks still apply.
- */
-async function askSystemd(
-  texts: ReadonlyMap<string, string>,
-  path: string | undefined,
-): Promise<ReadonlyMap<string, readonly SystemdFinding[]>> {
-  try {
-    return await analyzeUnits(texts, { path, limitMs: analyzeTimeoutMs });
-  } catch {
-    return new Map();
-  }
 }
 
 /** Returns the text of a file, or the reason why it cannot be read. */
