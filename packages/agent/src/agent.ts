@@ -3,10 +3,8 @@ import type {
   AgentRegistry,
   AgentSnapshot,
   CheckpointStore,
-  Clock,
   JobEnd,
   LoadedUnit,
-  Log,
   Prober,
   Systemd,
 } from '@muster/core';
@@ -20,16 +18,19 @@ import { UnitFileComparer } from './act/file-comparison.ts';
 import { JobTracker } from './act/job-tracker.ts';
 import { NewUnitFastPath } from './act/new-unit-fast-path.ts';
 import type { AgentObserver } from './act/observer.ts';
-import { indexUnitsByName, isSamePassInputs, UnitInputCollector } from './act/pass-inputs.ts';
+import {
+  indexUnitsByName,
+  isSamePassInputs,
+  refreshUnitsBeforeStart,
+  UnitFilePrefetcher,
+  UnitInputCollector,
+} from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
-import { refreshUnitsBeforeStart } from './act/refresh-units.ts';
 import { TaskPlanner } from './act/task-planner.ts';
-import { UnitFilePrefetcher } from './act/unit-file-prefetcher.ts';
 import { UnitHealthMonitor } from './checks/unit-health.ts';
 import { HealingPolicy } from './decide/healing.ts';
-import { isUp } from './decide/is-up.ts';
+import { isStartRequested, isUp } from './decide/predicates.ts';
 import { planUnit } from './decide/plan.ts';
-import { isStartRequested } from './decide/requested-start.ts';
 import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
 import type { KeptUnitFileCollector } from './outages/kept-files.ts';
 import { planOffline } from './outages/offline-start.ts';
@@ -56,8 +57,6 @@ export interface AgentOptions extends AutoPortOptions, ProviderOptions, DrainCon
   readonly systemd: Systemd;
   readonly prober: Prober;
   readonly checkpoints: CheckpointStore;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly bootId: string;
   readonly pollMs: number;
   /** Starts units if etcd is unreachable at boot. Without it, the units wait for etcd. */
@@ -208,12 +207,8 @@ export class Agent {
         this.#loop.kick();
       }),
     ];
-    const parts = [
-      this.#loop,
-      this.#fence,
-      offlineStart,
-      ...this.#providers.map((p) => p.controller),
-    ];
+    const controllers = this.#providers.map(({ controller }) => controller);
+    const parts = [this.#loop, this.#fence, offlineStart, ...controllers];
     await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
     this.#health.close();
     for (const undo of unsubscribe) undo?.();
@@ -237,9 +232,7 @@ export class Agent {
 
   /** Returns the units that were up in the last pass. */
   unitsUp(): readonly string[] {
-    return this.#states.unitsWhere(
-      ({ activeState }) => !['inactive', 'failed'].includes(activeState),
-    );
+    return this.#states.unitsWhere(isUp);
   }
 
   /** Changes `AgentOptions.pollMs`. */
@@ -307,10 +300,8 @@ export class Agent {
     if (finished.length > 0) {
       await this.#jobs.record(ended, checkpoints);
       const inputs = await this.#firstStarts.read(finished, known);
-      this.#healing.observeEnds(
-        ended,
-        indexUnitsByName(inputs.flatMap(({ loaded }) => loaded ?? [])),
-      );
+      const loaded = indexUnitsByName(inputs.flatMap((input) => input.loaded ?? []));
+      this.#healing.observeEnds(ended, loaded);
       const events = this.#events(snapshot, ended, checkpoints);
       await this.#publisher.publish(inputs, { ...events, isPartial: true });
     }
@@ -321,22 +312,14 @@ export class Agent {
   }
 
   /** Reads the state of all units. Returns null if nothing has changed since an idle pass. */
-  async #observe({
-    source,
-    snapshot,
-    checkpoints,
-    endedBefore,
-  }: Pass): Promise<Observation | null> {
+  async #observe(pass: Pass): Promise<Observation | null> {
+    const { source, snapshot, checkpoints, endedBefore } = pass;
     const { registry, systemd, keptFiles } = this.#options;
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
-    if (
-      endedBefore.length === 0 &&
-      !this.#areFilesDue() &&
-      isSamePassInputs(this.#settled, passInputs)
-    )
-      return null;
+    const hasWork = endedBefore.length > 0 || this.#areFilesDue();
+    if (!hasWork && isSamePassInputs(this.#settled, passInputs)) return null;
     this.#settled = null;
     this.#hasNews = false;
     this.#firstStarts.cancel();
@@ -357,10 +340,8 @@ export class Agent {
   }
 
   /** Publishes the states of the units. Returns false if a later pass has more to publish. */
-  async #report(
-    { snapshot, checkpoints }: Pass,
-    { inputs, ended, isBusy, texts }: Observation,
-  ): Promise<boolean> {
+  async #report({ snapshot, checkpoints }: Pass, observation: Observation): Promise<boolean> {
+    const { inputs, ended, isBusy, texts } = observation;
     const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts };
     const isAllPublished = await this.#publisher.publish(inputs, events);
     this.#jobs.remove(ended);
@@ -470,7 +451,6 @@ export class Agent {
       isPartial: false,
       problems: this.#applier.problems,
       downloads: this.#preparations.downloads(),
-      unwritten: checkpoints.unwritten,
       awaited: this.#jobs.awaited,
       unreadable: new Set(snapshot.unreadable),
     };

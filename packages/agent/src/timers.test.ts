@@ -1,6 +1,6 @@
 import type { TimerState, SystemdTimers } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { emptyTask } from './decide/plan-ends.ts';
+import { emptyTask } from './decide/unit-task.ts';
 import type { UnitInput } from './decide/unit-task.ts';
 import { timerStampProvider } from './prepare/stamps.ts';
 import { TimerStates } from './report/timer-states.ts';

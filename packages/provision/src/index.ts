@@ -7,7 +7,7 @@ export { removeTreeStore, treeStoreDirectory, listStoredTrees } from './files/st
 export type { TreeTimestampsByDigest, MachineTreesOptions, TreePeer } from './files/tree-parts.ts';
 export { assignedTrees, treeDigestsInText } from './files/trees-in-use.ts';
 export { MachineEnvUpdater } from './machine-env-file.ts';
-export { createHostsController } from './names/create-hosts-controller.ts';
+export { createHostsController } from './names/hosts-controller.ts';
 export { removeNamesFromHostsFiles } from './names/write-names.ts';
 export { MachineProber } from './probes/machine-prober.ts';
 export { createHostClashCheck, openUnitHost } from './unit-host.ts';

@@ -13,10 +13,8 @@ import { openCredentialFiles } from './credentials/credential-files.ts';
 import { treeRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */
-export function openUnitHost({
-  running,
-  env,
-}: Pick<ComponentContext, 'running' | 'env'>): TreeMountHost {
+export function openUnitHost(context: Pick<ComponentContext, 'running' | 'env'>): TreeMountHost {
+  const { running, env } = context;
   const { config } = running;
   return localUnitHost({
     manager: config.agent.manager,

@@ -5,15 +5,13 @@ import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { BusHostSystem } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
-import { openBootStateFile } from './boot-state.ts';
+import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
-import { readOsVersion } from './os-version.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import { RebootController } from './reboot-controller.ts';
 import type { RebootControllerOptions } from './reboot-controller.ts';
-import { OsStateReporter } from './os-state-reporter.ts';
 
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 

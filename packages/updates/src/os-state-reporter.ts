@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
+import { join } from 'node:path';
 import type { Log, MachineOsStatus, Revision } from '@muster/core';
-import type { StateFile } from '@muster/host';
+import { rebootNeedValues } from '@muster/core';
+import { isJsonObject, readFileIfPresent, StateFile } from '@muster/host';
 import type { SystemReporter } from '@muster/registry';
-import type { BootState } from './boot-state.ts';
+import type { RebootNeedReport } from './reboot-need.ts';
 
 /** The facts that are not saved across restarts. Each is null if unknown or not applicable. */
 interface Findings {
@@ -30,13 +32,8 @@ export class OsStateReporter {
 
   constructor(options: OsStateReporterOptions) {
     this.#options = options;
-    this.#notes = {
-      bootId: options.bootId,
-      version: null,
-      need: null,
-      neededSince: null,
-      goesDown: false,
-    };
+    const { bootId } = options;
+    this.#notes = { bootId, version: null, need: null, neededSince: null, goesDown: false };
   }
 
   get notes(): BootState {
@@ -109,4 +106,59 @@ export class OsStateReporter {
       ...(goesDown ? { goesDown } : {}),
     };
   }
+}
+
+/** The state of the operating system that survives a restart of musterd, but not a reboot. */
+export interface BootState {
+  readonly bootId: string;
+  /** The OS version that was booted. It is saved because an update may change os-release. */
+  readonly version: string | null;
+  readonly need: RebootNeedReport | null;
+  /** Since when a reboot has been needed, in ms since the epoch. Null if none is needed. */
+  readonly neededSince: number | null;
+  readonly goesDown: boolean;
+}
+
+export function openBootStateFile(runtimeDirectory: string): StateFile<BootState> {
+  return new StateFile(join(runtimeDirectory, 'system.json'), (value) => {
+    if (!isJsonObject(value)) return null;
+    const { bootId, version, need, neededSince, goesDown } = value;
+    if (typeof bootId !== 'string') return null;
+    return {
+      bootId,
+      version: typeof version === 'string' ? version : null,
+      need: parseNeed(need),
+      neededSince: typeof neededSince === 'number' ? neededSince : null,
+      goesDown: goesDown === true,
+    };
+  });
+}
+
+function parseNeed(value: unknown): RebootNeedReport | null {
+  if (!isJsonObject(value)) return null;
+  const { source, nextVersion } = value;
+  const rebootNeed = rebootNeedValues.find((word) => word === value['rebootNeed']);
+  if (rebootNeed === undefined) return null;
+  return {
+    rebootNeed,
+    ...(typeof source === 'string' ? { source } : {}),
+    ...(typeof nextVersion === 'string' ? { nextVersion } : {}),
+  };
+}
+
+/** Returns the version of the installed operating system, or null if os-release has none. */
+export async function readOsVersion(): Promise<string | null> {
+  const text =
+    (await readFileIfPresent('/etc/os-release')) ??
+    (await readFileIfPresent('/usr/lib/os-release'));
+  return parseOsVersion(text ?? '');
+}
+
+/** @param text - as described in os-release(5) */
+export function parseOsVersion(text: string): string | null {
+  const lines = [...text.matchAll(/^(\w+)=["']?([^"'\s]+)["']?\s*$/gm)];
+  const values = new Map(lines.map(([, name, value]) => [name, value]));
+  // On Flatcar use VERSION_ID, because that is the version that update_engine reports.
+  const image = values.get('ID') === 'flatcar' ? undefined : values.get('IMAGE_VERSION');
+  return image ?? values.get('VERSION_ID') ?? values.get('BUILD_ID') ?? null;
 }

@@ -1,4 +1,4 @@
-import { parseOsVersion } from './os-version.ts';
+import { parseOsVersion } from './os-state-reporter.ts';
 
 test.each([
   ['ID=debian\nVERSION="12 (bookworm)"\nVERSION_ID="12"\n', '12'],

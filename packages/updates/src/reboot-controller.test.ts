@@ -3,7 +3,7 @@ import type { MachineOsStatus, RebootTask } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Inhibitor } from '@muster/systemd';
-import type { BootState } from './boot-state.ts';
+import type { BootState } from './os-state-reporter.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import { RebootController } from './reboot-controller.ts';
 import { OsStateReporter } from './os-state-reporter.ts';

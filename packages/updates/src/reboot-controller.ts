@@ -1,10 +1,9 @@
 import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { AgentRegistry, Maintenance, Systemd } from '@muster/core';
 import type { HostSystem } from '@muster/systemd';
-import { rebootPermissionOf } from './permission.ts';
+import { Rebooter, rebootPermissionOf } from './rebooter.ts';
 import { watchRebootNeed } from './reboot-need.ts';
 import type { RebootNeedReport, RebootNeedSources } from './reboot-need.ts';
-import { Rebooter } from './rebooter.ts';
 import type { RebooterOptions } from './rebooter.ts';
 
 export interface RebootControllerOptions extends RebooterOptions, RebootNeedSources {
@@ -64,10 +63,8 @@ export class RebootController {
     if (isNeeded) log.info({ ...need }, 'this machine needs a reboot');
     if (need.rebootNeed === 'unknown')
       log.warn({ reason: need.source }, 'cannot tell whether this machine needs a reboot');
-    void state.note({
-      need,
-      neededSince: isNeeded ? (state.notes.neededSince ?? clock.now()) : null,
-    });
+    const neededSince = isNeeded ? (state.notes.neededSince ?? clock.now()) : null;
+    void state.note({ need, neededSince });
     this.#loop.kick();
   }
 
@@ -103,9 +100,7 @@ export class RebootController {
     if (failed.length === 0) return failed;
     const own = await systemd.files();
     const isOwn = (name: string): boolean => own.has(name) || own.has(name.replace(/@.*\./, '@.'));
-    return failed
-      .filter((name) => !isOwn(name))
-      .sort()
-      .slice(0, maxFailedUnits);
+    const ofHost = failed.filter((name) => !isOwn(name));
+    return ofHost.sort().slice(0, maxFailedUnits);
   }
 }

@@ -87,9 +87,6 @@ async function askEngine({ host }: RebootNeedSources): Promise<Finding> {
 function needOfCommand(end: ShellCommandResult | null): Finding {
   if (end === null || end.status === 1) return no;
   if (end.status === 0) return { rebootNeed: 'yes', source: 'updates.needed' };
-  return {
-    rebootNeed: 'unknown',
-    source: `updates.needed ${end.text}`,
-    cause: `exit ${end.status}`,
-  };
+  const source = `updates.needed ${end.text}`;
+  return { rebootNeed: 'unknown', source, cause: `exit ${end.status}` };
 }

@@ -1,9 +1,15 @@
 import type { Agent } from '@muster/agent';
 import { SystemdRefusedError } from '@muster/core';
-import type { AgentRegistry, Clock, Log } from '@muster/core';
+import type {
+  AgentRegistry,
+  AgentSnapshot,
+  Clock,
+  Log,
+  Maintenance,
+  RebootTask,
+  Revision,
+} from '@muster/core';
 import type { HostSystem, Inhibitor } from '@muster/systemd';
-import { findRebootBlocker } from './permission.ts';
-import type { RebootPermission } from './permission.ts';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';
@@ -90,17 +96,13 @@ export class Rebooter {
     try {
       if (await host.isGoingDown()) return false;
       const blockers = [...(await host.blockers()), ...this.#runs()];
-      const reason = findRebootBlocker(permission, {
-        ...agent.snapshot(),
-        now: clock.now(),
-        blockers,
-      });
+      const { assignments } = agent.snapshot();
+      const reason = findRebootBlocker(permission, { assignments, now: clock.now(), blockers });
       if (reason !== null) await this.#stayUp(reason);
       return reason === null;
     } catch (error) {
-      state.found({
-        staysUp: `it cannot tell whether anything blocks the shutdown: ${toShortLine(error)}`,
-      });
+      const staysUp = `it cannot tell whether anything blocks the shutdown: ${toShortLine(error)}`;
+      state.found({ staysUp });
       throw error;
     }
   }
@@ -126,4 +128,41 @@ export class Rebooter {
       return { text: toShortLine(error), isCertain: error instanceof SystemdRefusedError };
     }
   }
+}
+
+/** The leader's permission to reboot, which is valid for the current boot only. */
+interface RebootPermission {
+  readonly task: RebootTask;
+  readonly revision: Revision;
+}
+
+export function rebootPermissionOf(
+  record: Maintenance | null,
+  bootId: string,
+): RebootPermission | null {
+  if (record?.task?.type !== 'reboot') return null;
+  const { task, modRevision: revision } = record;
+  return task.state === 'rebooting' && task.bootId === bootId ? { task, revision } : null;
+}
+
+interface Circumstances extends Pick<AgentSnapshot, 'assignments'> {
+  /** The time on this machine's clock, in ms since the epoch. */
+  readonly now: number;
+  readonly blockers: readonly Inhibitor[];
+}
+
+/** Returns why the machine must not reboot now, even if the reboot is forced. Null if it may. */
+function findRebootBlocker(
+  { task: { window }, revision }: RebootPermission,
+  { assignments, now, blockers }: Circumstances,
+): string | null {
+  const late = assignments.find(({ createRevision = 0 }) => createRevision > revision);
+  if (late !== undefined) return `${late.unit} was assigned to it after its permission`;
+  if (window !== undefined && (now < window.start || now >= window.end)) {
+    return 'its own clock is outside of the window';
+  }
+  const [lock] = blockers;
+  return lock === undefined
+    ? null
+    : `${toShortLine(lock.who)} blocks the shutdown (${toShortLine(lock.why)})`;
 }

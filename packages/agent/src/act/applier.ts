@@ -190,11 +190,8 @@ export class Applier {
     await each((task) => this.#job(task, state, fenced, runs.get(task.unit)));
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
     // These stops do not save the task's checkpoint, because its other steps have failed.
-    await Promise.all(
-      stops.map((task) =>
-        attempt(task, () => this.#job({ ...task, checkpoint: null }, state, fenced)),
-      ),
-    );
+    const stop = (task: UnitTask) => this.#job({ ...task, checkpoint: null }, state, fenced);
+    await Promise.all(stops.map((task) => attempt(task, () => stop(task))));
     for (const task of tasks) {
       const isFailed = failed.has(task.unit);
       if (!isFailed) this.#succeed(task);
@@ -297,11 +294,8 @@ export class Applier {
       const before = checkpointBeforeJob(checkpoints.get(task.unit), task, runBefore);
       if (before !== null)
         await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));
-      state.awaited.set(task.unit, {
-        type: task.job,
-        since: this.#options.clock.monotonic(),
-        revision: task.revision,
-      });
+      const since = this.#options.clock.monotonic();
+      state.awaited.set(task.unit, { type: task.job, since, revision: task.revision });
       state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
       try {
         assertHeld(task, state);
@@ -320,9 +314,8 @@ export class Applier {
     if (task.checkpoint === null) return;
     // A task without a job keeps the deadline of a drain that is in progress.
     const leavesUntil = task.job === null ? checkpoints.get(task.unit)?.leavesUntil : undefined;
-    await checkpoints.keep(
-      leavesUntil === undefined ? task.checkpoint : { ...task.checkpoint, leavesUntil },
-    );
+    const next = leavesUntil === undefined ? task.checkpoint : { ...task.checkpoint, leavesUntil };
+    await checkpoints.keep(next);
   }
 
   async #requestJob({ job, unit, epoch, resetsFailed, stopsAlone }: UnitTask): Promise<void> {

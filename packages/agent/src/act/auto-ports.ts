@@ -15,7 +15,7 @@ import {
 } from '../decide/choose-port.ts';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
-import { isUp } from '../decide/is-up.ts';
+import { isUp } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 
@@ -67,8 +67,7 @@ export class AutoPortAllocator {
 
   /** Takes over the ports of an earlier musterd. Call it before the checkpoints are used. */
   async resume(checkpoints: CheckpointCache): Promise<void> {
-    const noted = checkpoints.all().flatMap(({ unit, port }) => (port ? { unit, port } : []));
-    for (const { unit, port } of noted) this.#given.set(unit, port);
+    for (const { unit, port } of checkpoints.all()) if (port) this.#given.set(unit, port);
     for (const [unit, port] of await this.#options.systemd.ports.given()) {
       this.#given.set(unit, port);
       await checkpoints.setPort(unit, port);
@@ -170,9 +169,8 @@ export class AutoPortAllocator {
     const yielding = pass.inputs.filter(
       ({ unit, loaded }) => this.#yielding.has(unit) && !isUp(loaded),
     );
-    const units = [
-      ...new Set([...[...tasks, ...yielding].map(({ unit }) => unit), ...this.#crashing(pass)]),
-    ];
+    const due = [...tasks, ...yielding].map(({ unit }) => unit);
+    const units = [...new Set([...due, ...this.#crashing(pass)])];
     if (units.length === 0) return;
     const lacking = new Set(tasks.filter((task) => !this.#hasUsable(task)).map(({ unit }) => unit));
     const holding = units.filter((unit) => this.#given.has(unit) && !lacking.has(unit));
@@ -295,11 +293,10 @@ function hasOneFile({ assignment, checkpoint, fileHash, loaded }: UnitInput): bo
 }
 
 function noFreePort(spans: readonly PortSpan[] | null): Error {
-  return new Error(
-    spans === null
-      ? `no port from ${autoPortRange.first} to ${autoPortRange.last} is free`
-      : `none of its project's ports (${spans.map(formatPortSpan).join(', ')}) is free: ask an admin for more`,
-  );
+  const { first, last } = autoPortRange;
+  if (spans === null) return new Error(`no port from ${first} to ${last} is free`);
+  const ports = spans.map(formatPortSpan).join(', ');
+  return new Error(`none of its project's ports (${ports}) is free: ask an admin for more`);
 }
 
 async function assignedTexts({ inputs, texts }: Pass): Promise<Map<string, string>> {

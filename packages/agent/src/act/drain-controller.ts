@@ -177,9 +177,8 @@ export class DrainController {
   async #readDrains(tasks: readonly UnitTask[], { inputs, texts }: Pass): Promise<Drains> {
     const { addresses, clock } = this.#options;
     if (addresses === undefined) return new Map();
-    const getsDrain = new Set(
-      tasks.filter(({ text = '' }) => mayNeedDrain(text)).map(({ unit }) => unit),
-    );
+    const withDrain = tasks.filter(({ text = '' }) => mayNeedDrain(text));
+    const getsDrain = new Set(withDrain.map(({ unit }) => unit));
     const used = inputs.filter(
       (input) =>
         input.checkpoint?.leavesUntil !== undefined ||
@@ -187,12 +186,12 @@ export class DrainController {
         (isActive(input.loaded) && (getsDrain.has(input.unit) || this.#mayDrain(input))),
     );
     await this.#files.read(used, texts);
-    return new Map(
-      used.flatMap((input) => {
-        const drain = this.#files.drain(input, this.#running.textOf(input));
-        return drain === null ? [] : [[input.unit, drain]];
-      }),
-    );
+    const drains = new Map<string, DrainSettingsWithRoutes>();
+    for (const input of used) {
+      const drain = this.#files.drain(input, this.#running.textOf(input));
+      if (drain !== null) drains.set(input.unit, drain);
+    }
+    return drains;
   }
 
   /** Returns whether the unit's running file may require a drain, without reading from etcd. */
@@ -208,9 +207,8 @@ export class DrainController {
   #hasClients(unit: string, now: number): boolean {
     const visibility = this.#options.addresses?.visibility(unit);
     if (visibility === undefined) return false;
-    return (
-      dnsClientsGoneAt({ isServing: this.#last?.serving.has(unit) === true, ...visibility }) > now
-    );
+    const isServing = this.#last?.serving.has(unit) === true;
+    return dnsClientsGoneAt({ isServing, ...visibility }) > now;
   }
 
   async #record(leaving: DrainPlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {

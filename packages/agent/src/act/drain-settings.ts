@@ -68,12 +68,11 @@ export class DrainSettingsCache {
     const present =
       adopted !== null && mayHaveRoutesOrProxy(adopted) ? this.#parse(input.unit, adopted) : null;
     const files = [next, present, running].filter((file) => file != null);
-    const routes = files
-      .flatMap((file) => file.routes)
-      .flatMap((route) => {
-        const port = route.port === autoPort ? input.checkpoint?.port : route.port;
-        return port === undefined ? [] : { ...route, port };
-      });
+    const declared = files.flatMap((file) => file.routes);
+    const routes = declared.flatMap((route) => {
+      const port = route.port === autoPort ? input.checkpoint?.port : route.port;
+      return port === undefined ? [] : { ...route, port };
+    });
     const isProxy = (present ?? running)?.isProxy === true;
     const hasName = !isRead || running?.hasName === true || present?.hasName === true;
     const deciding = files.find((file) => file.drainMs !== null);

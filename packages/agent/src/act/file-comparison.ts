@@ -51,9 +51,8 @@ function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
   if (assignment.role === 'released' || assignment.isLeaving === true) return [];
   const hasOneFile = checkpoint.runsWith === undefined && checkpoint.begins === undefined;
   if (hasOneFile && checkpoint.hash === assignment.hash) return [];
-  const older = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''].filter(
-    (hash) => hash !== '' && hash !== assignment.hash,
-  );
+  const hashes = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''];
+  const older = hashes.filter((hash) => hash !== '' && hash !== assignment.hash);
   return older.length === 0 ? [] : [assignment.hash, ...older];
 }
 

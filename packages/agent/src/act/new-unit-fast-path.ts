@@ -94,9 +94,8 @@ export class NewUnitFastPath {
   }
 
   async read(assignments: readonly Assignment[], known: FastPathContext): Promise<UnitInput[]> {
-    const loaded = indexUnitsByName(
-      await this.#options.systemd.findUnits(assignments.map((a) => a.unit)),
-    );
+    const units = assignments.map(({ unit }) => unit);
+    const loaded = indexUnitsByName(await this.#options.systemd.findUnits(units));
     return assignments.map((assignment) => ({
       unit: assignment.unit,
       assignment,

@@ -96,13 +96,12 @@ export class LocalAddressWatcher {
   }
 
   #up(records: Records): ReadonlyMap<string, readonly Address[]> {
-    const byName =
-      this.#upByName.get(records) ??
-      groupBy(
-        [...records.values()].filter(({ isUp }) => isUp),
-        ({ unit }) => sharedName(unit),
-      );
-    this.#upByName.set(records, byName);
+    let byName = this.#upByName.get(records);
+    if (byName === undefined) {
+      const up = [...records.values()].filter(({ isUp }) => isUp);
+      byName = groupBy(up, ({ unit }) => sharedName(unit));
+      this.#upByName.set(records, byName);
+    }
     return byName;
   }
 

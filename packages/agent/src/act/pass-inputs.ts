@@ -1,7 +1,15 @@
-import type { AgentSnapshot, Assignment, LoadedUnit, JobRunMark, Systemd } from '@muster/core';
+import type {
+  AgentSnapshot,
+  Assignment,
+  JobRunMark,
+  LoadedUnit,
+  Revision,
+  Systemd,
+} from '@muster/core';
 import { markKeptOrAdopted } from '../decide/kept.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
+import { isHealthRestartDue, isStartRequested, isUp } from '../decide/predicates.ts';
 
 /** The inputs of a pass. If they are all the same as in the last pass, there is nothing to do. */
 export interface PassInputs {
@@ -106,4 +114,78 @@ function isSameInput(a: UnitInput, b: UnitInput): boolean {
     a.loaded?.subState === b.loaded?.subState &&
     a.loaded?.job === b.loaded?.job
   );
+}
+
+/** With more new files than this, prefetching is skipped, because one round trip hardly matters. */
+const maxFiles = 20;
+
+/** Prefetches the files of new assignments from etcd while systemd is listing its units. */
+export class UnitFilePrefetcher {
+  #newest: Revision = 0;
+
+  /**
+   * Starts the prefetch, and returns a reader that uses its result. The reader is for this pass
+   * only.
+   * @param files - the hash of each unit's file on disk
+   */
+  begin(
+    assignments: readonly Assignment[],
+    files: ReadonlyMap<string, string>,
+    reader: UnitFileReader,
+  ): UnitFileReader {
+    const hashes = new Set<string>();
+    const since = this.#newest;
+    for (const { unit, hash, modRevision } of assignments) {
+      if (modRevision <= since) continue;
+      this.#newest = Math.max(this.#newest, modRevision);
+      if (files.get(unit) !== hash) hashes.add(hash);
+    }
+    if (hashes.size === 0 || hashes.size > maxFiles) return reader;
+    const texts = reader.unitFiles([...hashes]);
+    // A failure is reported only if the pass needs the texts.
+    texts.catch(() => undefined);
+    return {
+      unitFiles: (wanted) =>
+        wanted.every((hash) => hashes.has(hash)) ? texts : reader.unitFiles(wanted),
+    };
+  }
+}
+
+/**
+ * Asks systemd again about units that should be started but seem to be up. The list of all units
+ * may be too stale to show that one is stopping, and its start would then be lost. Also reads the
+ * current invocation id of units with a pending restart, or with a restart for being unhealthy.
+ */
+export async function refreshUnitsBeforeStart(
+  all: readonly UnitInput[],
+  systemd: Pick<Systemd, 'findUnits' | 'runs'>,
+): Promise<readonly UnitInput[]> {
+  const inputs = await withRuns(all, systemd);
+  const doubtful = new Set(inputs.filter(isDoubtful));
+  if (doubtful.size === 0) return inputs;
+  const found = indexUnitsByName(await systemd.findUnits([...doubtful].map(({ unit }) => unit)));
+  return inputs.map((input) =>
+    doubtful.has(input) ? { ...input, loaded: found.get(input.unit) ?? null } : input,
+  );
+}
+
+async function withRuns(
+  inputs: readonly UnitInput[],
+  systemd: Pick<Systemd, 'runs'>,
+): Promise<readonly UnitInput[]> {
+  const named = inputs
+    .filter((input) => isHealthRestartDue(input) || input.checkpoint?.pending === 'restart')
+    .flatMap(({ loaded }) => loaded ?? []);
+  if (named.length === 0) return inputs;
+  const runs = await systemd.runs(named);
+  return inputs.map((input) => {
+    const run = runs.get(input.unit);
+    return run === undefined ? input : { ...input, invocationId: run.invocationId };
+  });
+}
+
+function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {
+  // A pending start counts as done if the unit has been up since, even if it has ended by now.
+  if (checkpoint?.pending === 'start') return false;
+  return isStartRequested(assignment, checkpoint) && isUp(loaded);
 }

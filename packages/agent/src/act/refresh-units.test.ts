@@ -1,5 +1,5 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
-import { refreshUnitsBeforeStart } from './refresh-units.ts';
+import { refreshUnitsBeforeStart } from './pass-inputs.ts';
 
 const unit = 'a.service';
 const common = { unit, hash: 'h', desiredState: 'launched', restarts: 0, incarnation: 5 } as const;

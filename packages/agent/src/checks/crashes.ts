@@ -57,11 +57,8 @@ export function detectCrashes(
   const { active } = note;
   const shown = findNewlyEndedRun(note, look);
   const crashes: Crash[] = [];
-  if (
-    active !== undefined &&
-    hasActiveRunEnded(note, look) &&
-    shown?.invocationId !== active.invocationId
-  ) {
+  const isActiveRunShown = shown?.invocationId === active?.invocationId;
+  if (active !== undefined && hasActiveRunEnded(note, look) && !isActiveRunShown) {
     // systemd has forgotten how that run ended. A restart on request sets its counter to 0.
     const wasReplaced = (times?.restarts ?? 0) > 0;
     const isDown = loaded === null || (activityOf(loaded) === 'stopped' && loaded.job === null);
@@ -72,9 +69,7 @@ export function detectCrashes(
   }
   const isFirst = (times?.restarts ?? 0) === 0;
   // A run that began before the last requested start may have used another unit file.
-  const isOlder =
-    shown?.invocationId !== active?.invocationId &&
-    (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
+  const isOlder = !isActiveRunShown && (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
   if (shown !== null && times !== null && !isOlder) {
     crashes.push(crashOf(shown, times, { requestedAt: isFirst ? requestedAt : null, now }));
   } else if (failedStart !== null && !isFirst && note.crash === undefined) {

@@ -90,10 +90,8 @@ export class ProbeLoops {
         this.#count(run, result, ended);
       }
       const span = { began: result.type === 'void' ? ended : began, ended };
-      await clock.sleep(
-        Math.max(1, nextProbeAt(run.count, run.checked.check, span) - ended),
-        signal,
-      );
+      const dueAt = nextProbeAt(run.count, run.checked.check, span);
+      await clock.sleep(Math.max(1, dueAt - ended), signal);
     }
   }
 
@@ -105,11 +103,9 @@ export class ProbeLoops {
   }
 
   /** Makes one probe. It discards a timeout if musterd stalled, as the response may be unread. */
-  async #probe(
-    { unit, checked, count }: ProbedServiceRun,
-    signal: AbortSignal,
-  ): Promise<ProbeResult> {
+  async #probe(run: ProbedServiceRun, signal: AbortSignal): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
+    const { unit, checked, count } = run;
     const { check, text, route } = checked;
     let beatAt = clock.monotonic();
     let hasStalled = false;

@@ -31,28 +31,24 @@ export function resumeProbeTally(tally: HealthCheckTally): ProbeTally {
   return { ...tally, ...noStreak };
 }
 
+function newTally(state: CheckState, since: number, holdMs = 0): ProbeTally {
+  return { state, since, holdMs, ...noStreak };
+}
+
 /** Returns the tally of a run that has just become active, and has not been probed yet. */
 export function newPendingTally(now: number): ProbeTally {
-  return resumeProbeTally({
-    state: { status: 'pending', hasPassed: false },
-    since: now,
-    holdMs: 0,
-  });
+  return newTally({ status: 'pending', hasPassed: false }, now);
 }
 
 /** Returns the tally of a run that is assumed to be healthy until probes show otherwise. */
 export function newPassingTally(now: number): ProbeTally {
-  return resumeProbeTally({ state: { status: 'passing', hasPassed: true }, since: now, holdMs: 0 });
+  return newTally({ status: 'passing', hasPassed: true }, now);
 }
 
 /** Marks the status as outdated until a changed check has a result. A pending one is unaffected. */
 export function markTallyOutdated(count: ProbeTally): ProbeTally {
   if (count.state.status === 'pending') return count;
-  return resumeProbeTally({
-    state: { ...count.state, isOutdated: true },
-    since: count.since,
-    holdMs: 0,
-  });
+  return newTally({ ...count.state, isOutdated: true }, count.since);
 }
 
 export function tallyAfterPassedProbe(count: ProbeTally, now: number): ProbeTally {
@@ -75,14 +71,9 @@ export function tallyAfterFailedProbe(
   now: number,
 ): ProbeTally {
   const { state, since } = count;
-  const failing = (holdMs: number): ProbeTally =>
-    resumeProbeTally({
-      state: { status: 'failing', hasPassed: state.hasPassed, fault },
-      since: now,
-      holdMs,
-    });
+  const failing: CheckState = { status: 'failing', hasPassed: state.hasPassed, fault };
   if (state.status === 'pending') {
-    if (now - since >= check.startMs) return failing(0);
+    if (now - since >= check.startMs) return newTally(failing, now);
     if (state.fault?.code === fault.code || count.streak >= maxPendingFaults) return count;
     return { ...count, state: { ...state, fault }, streak: count.streak + 1 };
   }
@@ -91,7 +82,7 @@ export function tallyAfterFailedProbe(
   // podman has made its own retries before it calls a container unhealthy.
   if (streak < failuresToFail && fault.code !== 'container') return { ...count, streak };
   const holdMs = count.holdMs / 2 ** Math.floor((now - since) / calmMs);
-  return failing(holdMs < firstHoldMs ? 0 : holdMs);
+  return newTally(failing, now, holdMs < firstHoldMs ? 0 : holdMs);
 }
 
 const unmade: ProbeFailure = {
@@ -113,11 +104,7 @@ export function tallyAfterUnusableProbe(
 ): ProbeTally {
   const { status, isOutdated, hasPassed } = count.state;
   if ((status !== 'pending' && isOutdated !== true) || voidMs < check.startMs) return count;
-  return resumeProbeTally({
-    state: { status: 'failing', hasPassed, fault: unmade },
-    since: now,
-    holdMs: 0,
-  });
+  return newTally({ status: 'failing', hasPassed, fault: unmade }, now);
 }
 
 /** When a probe began and ended, in ms on the boot clock. */

@@ -43,7 +43,7 @@ export interface HealthEvents {
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
   readonly awaited: Pick<ReadonlySet<string>, 'has'>;
-  readonly checkpoints: Pick<CheckpointCache, 'noteOf' | 'note'>;
+  readonly checkpoints: Pick<CheckpointCache, 'noteOf' | 'note' | 'unwritten'>;
   /** Null if unit files cannot be read now. */
   readonly texts: UnitFileReader | null;
 }
@@ -121,11 +121,8 @@ export class UnitHealthMonitor {
   }
 
   /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
-  async lostFiles(
-    input: UnitInput,
-    { checkpoints }: HealthEvents,
-  ): Promise<AssignmentProblem | null> {
-    return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
+  async lostFiles(input: UnitInput, events: HealthEvents): Promise<AssignmentProblem | null> {
+    return this.#mounted.problemOf(input, events.checkpoints.noteOf(input.unit).active ?? {});
   }
 
   /**

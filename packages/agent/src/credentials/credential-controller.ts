@@ -147,12 +147,10 @@ export class CredentialController {
     }
     // Separate reads form a consistent snapshot only if a second round gives the same records.
     if (!isCurrent || (needs.length > 1 && !isDeepStrictEqual(records, await read()))) return 0;
-    return Math.max(
-      0,
-      ...records.map((record, index) =>
-        credentialRestartRevision(record ?? undefined, needs[index]?.isImported),
-      ),
+    const revisions = records.map((record, index) =>
+      credentialRestartRevision(record ?? undefined, needs[index]?.isImported),
     );
+    return Math.max(0, ...revisions);
   }
 
   /** Updates the local value. Returns false if that fails but the old one is good enough. */
@@ -185,10 +183,8 @@ export class CredentialController {
   #ofKeptUnits(): ReadonlySet<string> {
     const needs = (this.#units ?? []).flatMap(({ unit, kept, checkpoint }) => {
       if (kept === undefined || checkpoint === null) return [];
-      return credentialsNeededBy(
-        unit,
-        this.#options.kept?.textOf(lastRequestedState(checkpoint).hash) ?? '',
-      );
+      const text = this.#options.kept?.textOf(lastRequestedState(checkpoint).hash);
+      return credentialsNeededBy(unit, text ?? '');
     });
     return new Set(needs.map(({ name }) => name));
   }
@@ -263,11 +259,10 @@ class CredentialUsage {
     this.#known = new Map(files.map(({ key }) => [key, this.#known.get(key) ?? null]));
     const namedIn = (some: typeof files): CredentialNeeds =>
       some.flatMap(({ key }) => this.#known.get(key) ?? []);
+    const hasUnknown = [...this.#known.values()].includes(null);
     return {
       assigned: namedIn(files.filter(({ isAssigned }) => isAssigned)),
-      used: [...this.#known.values()].includes(null)
-        ? null
-        : new Set(namedIn(files).map(({ name }) => name)),
+      used: hasUnknown ? null : new Set(namedIn(files).map(({ name }) => name)),
     };
   }
 }

@@ -1,5 +1,5 @@
 import { groupBy, isActive } from '@muster/core';
-import { isUp } from './is-up.ts';
+import { isUp } from './predicates.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
 /** How long clients may cache a name. Go rereads the hosts file every 5 s; writing adds 1 s. */
@@ -114,10 +114,8 @@ export function planDrains(
   const stops = tasks.filter(stopsOrRestartsUnit);
   const alone = new Set(stops.filter((task) => task.stopsAlone === true).map(({ unit }) => unit));
   const passed = bonds.filter(([cause]) => !alone.has(cause));
-  const ending = withFollowers(
-    stops.map(({ unit }) => unit),
-    passed,
-  );
+  const stopped = stops.map(({ unit }) => unit);
+  const ending = withFollowers(stopped, passed);
   const leaving = new Map<string, number>();
   const waits = new Map<string, number>();
   const cut = new Set<string>();

@@ -1,6 +1,6 @@
 import { expandSpecifiers } from '@muster/core';
 import type { JobEnd, LoadedUnit, Log } from '@muster/core';
-import { isUnitStopping, isUp } from './is-up.ts';
+import { isUnitStopping, isUp } from './predicates.ts';
 import { readHealingOptions } from './unit-options.ts';
 import type { HealingOptions } from './unit-options.ts';
 import type { UnitFileReader, UnitInput } from './unit-task.ts';
@@ -26,7 +26,7 @@ export class HealingPolicy {
   readonly #upBefore = new Map<string, ReadonlySet<string>>();
   /** The job results already seen. After a failed pass, the next one passes them in again. */
   readonly #observed = new WeakSet<JobEnd>();
-  #listedBefore: ReadonlyMap<string, LoadedUnit> = new Map();
+  #listed: ReadonlyMap<string, LoadedUnit> = new Map();
 
   constructor(log: Pick<Log, 'debug'>) {
     this.#log = log;
@@ -49,15 +49,15 @@ export class HealingPolicy {
   /** Call this with each list of loaded units, and with the jobs that had ended before it. */
   observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     this.observeEnds(ended, loaded);
-    const isActive = (unit: string): boolean => loaded.get(unit)?.activeState === 'active';
-    for (const unit of this.#upBefore.keys()) if (isActive(unit)) this.#upBefore.delete(unit);
+    const before = this.#listed;
+    this.#listed = loaded;
+    for (const unit of this.#upBefore.keys()) if (this.#isActive(unit)) this.#upBefore.delete(unit);
     let wereUp: ReadonlySet<string> | null = null;
-    for (const { name: unit, activeState } of this.#listedBefore.values()) {
-      if (activeState !== 'active' || isActive(unit)) continue;
-      wereUp ??= namesOfActive(this.#listedBefore);
+    for (const { name: unit, activeState } of before.values()) {
+      if (activeState !== 'active' || this.#isActive(unit)) continue;
+      wereUp ??= namesOfActive(before);
       this.#upBefore.set(unit, wereUp);
     }
-    this.#listedBefore = loaded;
   }
 
   /**
@@ -117,14 +117,14 @@ export class HealingPolicy {
 
   /** Returns whether the host's unit `host` was active along with `unit`, and has been stopped. */
   #wentDownWith(unit: string, host: string): boolean {
-    const now = this.#listedBefore.get(host);
+    const now = this.#listed.get(host);
     if (now !== undefined && (isUnitStopping(now) || now.activeState === 'failed'))
       return isUnitStopping(now);
     return this.#upBefore.get(unit)?.has(host) === true && !isUp(now ?? null);
   }
 
   #isActive(name: string): boolean {
-    return this.#listedBefore.get(name)?.activeState === 'active';
+    return this.#listed.get(name)?.activeState === 'active';
   }
 }
 

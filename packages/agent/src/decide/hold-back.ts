@@ -1,6 +1,6 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import { isUp } from './is-up.ts';
+import { isUp } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
@@ -90,16 +90,10 @@ function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
 function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
   // The old file must not use up a `Once=yes` permit that is meant for the new file.
   const mark = task.mark?.stage === 'permitted' ? undefined : task.mark;
-  const checkpoint =
-    task.checkpoint === null || before === null
-      ? null
-      : {
-          ...task.checkpoint,
-          desiredState: 'loaded' as const,
-          hash: before.hash,
-          answers: before.answers,
-        };
-  return { ...task, job: 'stop', write: null, reload: false, checkpoint, mark };
+  const stop: UnitTask = { ...task, job: 'stop', write: null, reload: false, mark };
+  if (task.checkpoint === null || before === null) return { ...stop, checkpoint: null };
+  const { hash, answers } = before;
+  return { ...stop, checkpoint: { ...task.checkpoint, desiredState: 'loaded', hash, answers } };
 }
 
 /** Returns whether the unit is inactive, and still has the file that it last ran with. */
@@ -107,9 +101,8 @@ function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boo
   if (assignment?.run !== undefined) return false;
   const isIntact =
     checkpoint?.hash === fileHash && checkpoint.incarnation === assignment?.incarnation;
-  return (
-    isIntact && (loaded === null || (loaded.activeState === 'inactive' && loaded.job === null))
-  );
+  const isIdle = loaded === null || (loaded.activeState === 'inactive' && loaded.job === null);
+  return isIntact && isIdle;
 }
 
 /** Reduces a blocked task to a start of the old file. The new file follows when it is ready. */

@@ -1,8 +1,8 @@
 import { isHolder } from '@muster/core';
 import type { AgentSnapshot, Assignment, JobRunMark, UnitCheckpoint } from '@muster/core';
-import { isUp } from './is-up.ts';
+import { isUp } from './predicates.ts';
 import { credentialRevisions } from './new-credentials.ts';
-import { emptyTask } from './plan-ends.ts';
+import { emptyTask } from './unit-task.ts';
 import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /*
@@ -129,12 +129,8 @@ export function planAdoptionAfterRestore(input: UnitInput, checkpoint: UnitCheck
 }
 
 /** Returns the mark that gives the open run the result of a job that ran here after the backup. */
-function handedOn({
-  assignment,
-  checkpoint,
-  mark,
-  equivalentHashes = [],
-}: UnitInput): JobRunMark | null {
+function handedOn(input: UnitInput): JobRunMark | null {
+  const { assignment, checkpoint, mark, equivalentHashes = [] } = input;
   const run = assignment?.run;
   if (run?.outcome !== 'open' || run.rerun !== 0 || mark == null) return null;
   const hasEnded = ['succeeded', 'skipped', 'failed'].includes(mark.stage);

@@ -1,7 +1,6 @@
 import { describeFailedJobRun, failureStatusText, isHolder, isJobDone } from '@muster/core';
 import type { Assignment, JobRun, JobRunMark, JobRunStage, StateReport } from '@muster/core';
-import { isUp } from './is-up.ts';
-import { isStartRequested } from './requested-start.ts';
+import { isStartRequested, isUp } from './predicates.ts';
 import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
 
 /*

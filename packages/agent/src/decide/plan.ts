@@ -1,11 +1,10 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import { mustWithholdUnitFile, isTrigger, waitsForRestart } from '@muster/core';
-import { isUnitStopping, isUp } from './is-up.ts';
+import { isHealthRestartDue, isStartRequested, isUnitStopping, isUp } from './predicates.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
 import { isAwaitingRunDecision, nextRunMark, systemdJobForOnceUnit } from './once.ts';
-import { emptyTask, planReleasedUnit, planRemoval } from './plan-ends.ts';
-import { isHealthRestartDue, isStartRequested } from './requested-start.ts';
+import { emptyTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
@@ -51,39 +50,31 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
       ? requestForLaunched(input, assignment, facts)
       : requestForLoaded(input, assignment);
   if (requested === null) return null;
+  const { job, reason, isHealing, keepsEpoch } = requested;
+  const { unit, loaded } = input;
+  const starts = startsUnit(job);
   const isBound = assignment.onPartition === 'stop';
   const mayStart = !facts.isStopping && (facts.isHeld || !isBound);
-  if (startsUnit(requested.job) && !mayStart) return null;
-  const checkpoint = checkpointAfter(input, assignment, facts, requested.job);
-  const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
-  if (!needsWrite && requested.job === null && isRecorded) return null;
+  if (starts && !mayStart) return null;
+
+  const checkpoint = checkpointAfter(input, assignment, facts, job);
+  if (!needsWrite && job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;
+  const hasNewFile = needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash;
   return {
-    unit: input.unit,
-    reason:
-      needsWrite && requested.job === null
-        ? 'its unit file is missing or differs'
-        : requested.reason,
+    unit,
+    reason: needsWrite && job === null ? 'its unit file is missing or differs' : reason,
     write: needsWrite ? assignment.hash : null,
-    reload:
-      input.loaded !== null &&
-      (needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash),
-    resetsFailed: startsUnit(requested.job) && !requested.isHealing && input.loaded !== null,
-    job: requested.job,
-    ...(assignment.isPaused === true && isTrigger(input.unit) ? { stopsAlone: true } : {}),
-    ...(assignment.stamp !== undefined && startsUnit(requested.job)
-      ? { stamp: assignment.stamp }
-      : {}),
-    epoch:
-      isBound && (needsWrite || requested.keepsEpoch !== true)
-        ? fencingEpochOf(assignment, facts)
-        : null,
+    reload: loaded !== null && hasNewFile,
+    resetsFailed: starts && !isHealing && loaded !== null,
+    job,
+    ...(assignment.isPaused === true && isTrigger(unit) ? { stopsAlone: true } : {}),
+    ...(assignment.stamp !== undefined && starts ? { stamp: assignment.stamp } : {}),
+    epoch: isBound && (needsWrite || !keepsEpoch) ? fencingEpochOf(assignment, facts) : null,
     remove: false,
     checkpoint,
-    isHealing: requested.isHealing,
+    isHealing,
     revision: assignment.modRevision,
-    ...(startsUnit(requested.job) && needsWrite && facts.fenced.has(input.unit)
-      ? { wasFenced: true }
-      : {}),
+    ...(starts && needsWrite && facts.fenced.has(unit) ? { wasFenced: true } : {}),
   };
 }
 
@@ -100,12 +91,11 @@ interface RunRequest {
 }
 
 /** A request that follows from the assignment, not from healing. */
-const request = (job: JobType | null, reason: string): RunRequest => ({
-  job,
-  reason,
-  isHealing: false,
-});
+function request(job: JobType | null, reason: string): RunRequest {
+  return { job, reason, isHealing: false };
+}
 const newCredentials = request('restart', 'new credentials');
+const adopted = request(null, 'adopted: it had been started');
 const noJob = request(null, 'assignment recorded');
 
 /** Chooses the job for a launched unit. Returns null to wait for a restart that is queued. */
@@ -201,14 +191,10 @@ function requestForAdopted(
   if (incarnation !== assignment.incarnation) {
     return request('restart', 'destroyed and submitted again');
   }
-  if (begins !== undefined && isOutdated(input, begins.hash))
-    return request('restart', 'new content');
-  if (begins !== undefined && begins.restarts < assignment.restarts) {
-    return request('restart', 'restart requested');
-  }
-  if (begins !== undefined && needsNewCredentials(assignment, begins, input.loaded))
-    return newCredentials;
-  return request(null, 'adopted: it had been started');
+  if (begins === undefined) return adopted;
+  if (isOutdated(input, begins.hash)) return request('restart', 'new content');
+  if (begins.restarts < assignment.restarts) return request('restart', 'restart requested');
+  return needsNewCredentials(assignment, begins, input.loaded) ? newCredentials : adopted;
 }
 
 function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest | null {
@@ -256,8 +242,7 @@ function planLeaving(
   const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
   const job = isUp(loaded) || isStarting ? 'stop' : null;
   const checkpoint = checkpointAfter(input, assignment, facts, job);
-  const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
-  if (job === null && isRecorded) return null;
+  if (job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;
   const reason = `it has to leave this machine: ${assignment.reason}`;
   return { ...emptyTask(input.unit, assignment, reason), job, checkpoint };
 }
@@ -272,6 +257,7 @@ function checkpointAfter(
   const runsOn = assignment.desiredState === 'loaded' && job === null && isUp(loaded);
   const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
   const isRestarted = job === null && pendingRestart(input) === 'done';
+  const wasStartedBefore = checkpoint?.pending === 'start' || checkpoint?.wasStarted === true;
   const provided = isRestarted ? checkpoint?.begins : checkpoint;
   return {
     unit: input.unit,
@@ -282,11 +268,7 @@ function checkpointAfter(
     desiredState: assignment.desiredState,
     restarts: assignment.restarts,
     pending: null,
-    wasStarted:
-      startsUnit(job) ||
-      isRestarted ||
-      checkpoint?.pending === 'start' ||
-      (checkpoint?.wasStarted ?? false),
+    wasStarted: startsUnit(job) || isRestarted || wasStartedBefore,
     jobResult: job === null && !isRestarted ? (checkpoint?.jobResult ?? null) : null,
     ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
@@ -298,9 +280,9 @@ function checkpointAfter(
 }
 
 /** Returns whether two checkpoints agree in all the fields that affect planning. */
-function isSameCheckpoint(a: UnitCheckpoint, b: UnitCheckpoint): boolean {
+function isSameCheckpoint(a: UnitCheckpoint | null, b: UnitCheckpoint): boolean {
   return (
-    a.answers === b.answers &&
+    a?.answers === b.answers &&
     a.incarnation === b.incarnation &&
     a.stay === b.stay &&
     a.run === b.run &&
@@ -357,4 +339,31 @@ export function checkpointBeforeJob(
   const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
   // On Node 20, Object.assign is much faster than a spread that adds fields.
   return Object.assign({}, task.checkpoint, untouched, pending);
+}
+
+/** A released unit may run on, but is never started. Only the checkpoint is updated. */
+function planReleasedUnit(
+  { unit, checkpoint }: UnitInput,
+  assignment: Assignment,
+): UnitTask | null {
+  if (checkpoint === null || checkpoint.answers === assignment.modRevision) return null;
+  return {
+    ...emptyTask(unit, assignment, 'released: it runs on until its replacement is ready'),
+    checkpoint: { ...checkpoint, answers: assignment.modRevision },
+  };
+}
+
+/** Stops a unit that is not assigned to this machine, and then removes its files. */
+function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
+  const base = emptyTask(unit, { modRevision: 0 }, 'not assigned here');
+  if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
+    // The unit is already stopping. The agent plans again when it has ended.
+    if (loaded !== null && isUnitStopping(loaded)) return null;
+    // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
+    const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };
+    return { ...base, job: 'stop', checkpoint: stopping };
+  }
+  if (loaded?.job != null) return null;
+  if (fileHash === null && checkpoint === null) return null;
+  return { ...base, remove: true };
 }

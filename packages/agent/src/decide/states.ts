@@ -8,7 +8,7 @@ import {
 import type { ProblemDetails, ProcessExit, StateReport, UnitInvocation } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
 import type { PendingDownload } from '@muster/core/files';
-import { isUp } from './is-up.ts';
+import { isUp } from './predicates.ts';
 import { lastRequestedState } from './kept.ts';
 import { withOnceRunResult } from './once.ts';
 import type { UnitInput } from './unit-task.ts';
@@ -60,7 +60,7 @@ export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): St
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
   const problemDetails = evidence.problem?.details;
-  const exit = deriveExit(loaded, evidence);
+  const exit = deriveExit(input, evidence);
   const flaps = evidence.flapping !== null && activeState !== 'failed';
   const isSame = previous?.activeState === activeState && previous.invocationId === invocationId;
   const report: StateReport = {
@@ -84,25 +84,20 @@ export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): St
     ...(evidence.problem === null ? shownDownload(download) : {}),
   };
   const { kept, adopted } = input;
-  if (kept !== undefined && checkpoint !== null)
-    return withOnceRunResult(
-      { ...report, kept, hash: lastRequestedState(checkpoint).hash, answers: 0 },
-      input,
-    );
-  return withOnceRunResult(
-    adopted === undefined ? report : { ...report, answers: adopted.answers },
-    input,
-  );
+  if (kept !== undefined && checkpoint !== null) {
+    const { hash } = lastRequestedState(checkpoint);
+    return withOnceRunResult({ ...report, kept, hash, answers: 0 }, input);
+  }
+  const current = adopted === undefined ? report : { ...report, answers: adopted.answers };
+  return withOnceRunResult(current, input);
 }
 
 /**
  * An unwritten checkpoint is reported only for a unit that had to end and has ended. For any other
  * unit the leader would take the problem for a failure, and might start the unit elsewhere.
  */
-function deriveProblem(
-  { checkpoint, loaded }: UnitInput,
-  { problem, unwritten }: UnitStateInputs,
-): string | null {
+function deriveProblem(input: UnitInput, { problem, unwritten }: UnitStateInputs): string | null {
+  const { checkpoint, loaded } = input;
   const hasEnded = checkpoint?.desiredState !== 'launched' && !isUp(loaded);
   if (problem !== null) return withShortDigests(problem.text);
   return hasEnded ? unwritten : null;
@@ -123,10 +118,8 @@ function withShortDigests(text: string): string {
  * Returns `UnitState.answers`, the revision that the state acknowledges. An assignment is
  * acknowledged when its job has ended, or at once if the unit is starting, which can take long.
  */
-function deriveAnswers(
-  { assignment, checkpoint, loaded }: UnitInput,
-  evidence: UnitStateInputs,
-): number {
+function deriveAnswers(input: UnitInput, evidence: UnitStateInputs): number {
+  const { assignment, checkpoint, loaded } = input;
   const { problem } = evidence;
   const before = evidence.previous?.answers ?? 0;
   // The leader starts the unit elsewhere as soon as this machine acknowledges the assignment, so it
@@ -139,10 +132,7 @@ function deriveAnswers(
   return checkpoint.answers;
 }
 
-function deriveExit(
-  loaded: UnitInput['loaded'],
-  { run, previous }: UnitStateInputs,
-): ProcessExit | null {
+function deriveExit({ loaded }: UnitInput, { run, previous }: UnitStateInputs): ProcessExit | null {
   const isSameState = previous?.activeState === (loaded?.activeState ?? 'inactive');
   const known = isSameState ? (previous.exit ?? null) : null;
   if (run === null) return known;
@@ -153,10 +143,8 @@ function deriveExit(
 }
 
 /** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
-function isSkipped(
-  { checkpoint, loaded }: UnitInput,
-  { previous, awaitsJob }: UnitStateInputs,
-): boolean {
+function isSkipped({ checkpoint, loaded }: UnitInput, evidence: UnitStateInputs): boolean {
+  const { previous, awaitsJob } = evidence;
   if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
   return !isSameStart || previous.isSkipped === true;
@@ -165,10 +153,8 @@ function isSkipped(
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
-function deriveResult(
-  { unit, checkpoint, loaded }: UnitInput,
-  evidence: UnitStateInputs,
-): string | null {
+function deriveResult(input: UnitInput, evidence: UnitStateInputs): string | null {
+  const { unit, checkpoint, loaded } = input;
   const { run, previous } = evidence;
   if (evidence.awaitsJob || loaded?.activeState === 'activating') return null;
   if (checkpoint?.wasStarted !== true) {

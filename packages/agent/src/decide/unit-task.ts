@@ -97,3 +97,24 @@ export interface UnitTask {
 
 /** Reads the texts of unit files by their hashes, from etcd or from a cache on disk. */
 export type UnitFileReader = Pick<AgentRegistry, 'unitFiles'>;
+
+/** Returns a task that does nothing, as a base to which callers add a checkpoint or a job. */
+export function emptyTask(
+  unit: string,
+  { modRevision }: Pick<Assignment, 'modRevision'>,
+  reason: string,
+): UnitTask {
+  return {
+    unit,
+    reason,
+    write: null,
+    reload: false,
+    resetsFailed: false,
+    job: null,
+    epoch: null,
+    remove: false,
+    checkpoint: null,
+    isHealing: false,
+    revision: modRevision,
+  };
+}

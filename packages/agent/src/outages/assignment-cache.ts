@@ -58,9 +58,8 @@ export class AssignmentCache {
   /** Runs until the signal aborts. Then it writes the last changes. */
   async run(signal: AbortSignal): Promise<void> {
     const { registry, keptFiles } = this.#options;
-    const unsubscribe = [registry, keptFiles].map((part) =>
-      part?.onChange(() => this.#loop.kick()),
-    );
+    const kick = (): void => this.#loop.kick();
+    const unsubscribe = [registry.onChange(kick), keptFiles?.onChange(kick)];
     await this.#loop.run(signal);
     for (const undo of unsubscribe) undo?.();
     await this.#saveIfChanged().catch((err: unknown) =>

@@ -87,9 +87,7 @@ export class KeptUnitFileCollector {
     host?: Pick<TreeMountHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
-      const earlier = checkpoints().filter((checkpoint) =>
-        isFromBeforeRestore(checkpoint, snapshot),
-      );
+      const earlier = checkpoints().filter((each) => isFromBeforeRestore(each, snapshot));
       if (earlier.length > 0) await this.#read(earlier, host);
       this.#collectedFor = snapshot.acceptedAt;
       this.#listeners.call();
@@ -110,9 +108,8 @@ export class KeptUnitFileCollector {
     const saved = new Map([...stored, ...(this.#unsaved ?? [])]);
     const texts = new Map((await assignments.load())?.files);
     for (const { hash, text } of saved.values()) texts.set(hash, text);
-    const missing = checkpoints
-      .map((each) => lastRequestedState(each).hash)
-      .filter((h) => !texts.has(h));
+    const hashes = checkpoints.map((each) => lastRequestedState(each).hash);
+    const missing = hashes.filter((hash) => !texts.has(hash));
     for (const [hash, text] of await registry.unitFiles(missing)) texts.set(hash, text);
     for (const checkpoint of checkpoints) {
       const { unit } = checkpoint;

@@ -55,10 +55,8 @@ export function offlineStartBlocker({ bootId, lease, refusedIn }: BootRecords): 
 export function planOffline(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { assignment, checkpoint } = input;
   if (assignment === null || !mayStartOffline(assignment)) return null;
-  const isOfAnother =
-    checkpoint !== null &&
-    checkpoint.answers !== 0 &&
-    checkpoint.answers !== assignment.modRevision;
+  const answers = checkpoint?.answers ?? 0;
+  const isOfAnother = answers !== 0 && answers !== assignment.modRevision;
   if (isOfAnother) return null;
   // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
   const task = planUnit(input, { ...facts, isHeld: true });
@@ -157,7 +155,7 @@ export class OfflineStart {
     const { assignments, log } = this.#options;
     const cached = await assignments.load();
     if (cached === null) return null;
-    const kept = startable(cached);
+    const kept = { ...cached, assignments: startable(cached) };
     this.#units = kept.assignments.length;
     log.warn(
       { units: this.#units },
@@ -189,16 +187,12 @@ export class OfflineStart {
  * Returns the assignments that may be started. It also reads `OnPartition=` from the unit files,
  * because an old version of the leader does not copy it to the assignment.
  */
-function startable({ assignments, files, ...rest }: CachedAssignments): CachedAssignments {
+function startable({ assignments, files }: CachedAssignments): Assignment[] {
   const kept = new Set<string>();
   for (const [hash, text] of files) {
     if (lastOption(parseUnitFile(text), 'X-Fleet', 'OnPartition') !== 'stop') kept.add(hash);
   }
-  return {
-    assignments: assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash)),
-    files,
-    ...rest,
-  };
+  return assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash));
 }
 
 /** After a longer gap between two checks, the process was stopped or the machine suspended. */

@@ -1,6 +1,6 @@
 import { earlierDeadlines, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isUnitStopping, isUp } from '../decide/is-up.ts';
+import { isUnitStopping, isUp } from '../decide/predicates.ts';
 
 export interface SelfFencingOptions {
   readonly registry: AgentRegistry;

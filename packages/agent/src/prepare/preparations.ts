@@ -3,7 +3,7 @@ import type { Revision } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
-import { isUp } from '../decide/is-up.ts';
+import { isUp } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { PreparationAttempt, PreparationStep, Provider, UnitToPrepare } from './provider.ts';
 
@@ -49,11 +49,9 @@ export class Preparations {
 
   /** Returns the image or the files that each unit is downloading. */
   downloads(): ReadonlyMap<string, PendingDownload> {
-    return new Map(
-      [...this.#all].flatMap(([unit, { download }]) =>
-        download === null ? [] : [[unit, download]],
-      ),
-    );
+    const downloads = new Map<string, PendingDownload>();
+    for (const [unit, { download }] of this.#all) if (download) downloads.set(unit, download);
+    return downloads;
   }
 
   /** Lets failed preparations that use this provider be retried. Returns whether any existed. */
@@ -99,11 +97,7 @@ export class Preparations {
           ? { ...task, write: null, reload: false }
           : null;
       if (needs.length === 0) return fileless ?? { text: text ?? '', ...task };
-      const preparation = this.#attemptFor(
-        task,
-        { hash: hashToStart(task) ?? '', text: text ?? '' },
-        needs,
-      );
+      const preparation = this.#attemptFor(task, text ?? '', needs);
       const { state, error } = preparation;
       if (state === 'ready') return fileless ?? withProvided(task, preparation, isRunning);
       blockers.set(unit, { error, isNew: state === 'failed' });
@@ -146,11 +140,8 @@ export class Preparations {
     }
   }
 
-  #attemptFor(
-    { unit, write, revision }: UnitTask,
-    file: Pick<PreparationAttempt, 'hash' | 'text'>,
-    needs: readonly Need[],
-  ): Preparation {
+  #attemptFor(task: UnitTask, text: string, needs: readonly Need[]): Preparation {
+    const { unit, write, revision } = task;
     const known = this.#all.get(unit);
     const validFor = needs.some(({ provider }) => provider.expires) ? revision : null;
     const isCurrent = known?.validFor === validFor;
@@ -174,7 +165,8 @@ export class Preparations {
       state: 'running',
       download: null,
       error: known?.error ?? null,
-      ...file,
+      hash: hashToStart(task) ?? '',
+      text,
     };
     provideAll(attempt).then(
       () => update({ state: 'ready', download: null, error: null }),

@@ -1,6 +1,6 @@
 import { factsOf } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
-import { isUp } from '../decide/is-up.ts';
+import { isUp } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
 

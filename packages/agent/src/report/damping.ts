@@ -42,14 +42,8 @@ export function rateLimitStateWrite(
   const isExempt = published === undefined || isAwaited(published.report, report);
   const isWithinLongLimit = isExempt || longCredit >= 1 || now - unchangedSince >= lastingMs;
   if ((shortCredit < 1 && !endsPass(published?.report, report)) || !isWithinLongLimit) return null;
-  return {
-    report,
-    credit: {
-      short: shortCredit - 1,
-      long: isExempt ? longCredit : Math.max(0, longCredit - 1),
-      at: now,
-    },
-  };
+  const longLeft = isExempt ? longCredit : Math.max(0, longCredit - 1);
+  return { report, credit: { short: shortCredit - 1, long: longLeft, at: now } };
 }
 
 /**
@@ -60,15 +54,14 @@ function endsPass(published: StateReport | undefined, report: StateReport): bool
   return published?.check !== undefined && isServing(published) && !isServing(report);
 }
 
-function creditAt(published: PublishedState | undefined, now: number): Credit {
-  if (published === undefined) return { short: short.max, long: long.max, at: now };
+function creditAt(published: PublishedState | undefined, now: number): Omit<Credit, 'at'> {
+  if (published === undefined) return { short: short.max, long: long.max };
   const { credit, report } = published;
   const passed = now - credit.at;
   const longRegainMs = report.flapping === undefined ? long.regainMs : long.flappingRegainMs;
   return {
     short: Math.min(short.max, credit.short + passed / short.regainMs),
     long: Math.min(long.max, credit.long + passed / longRegainMs),
-    at: now,
   };
 }
 

@@ -50,9 +50,6 @@ export function flappingRestartCount(
 
 /** Returns whether systemd's counter has to be read now. */
 export function shouldReadRestartCounter(flaps: RestartHistory | undefined, now: number): boolean {
-  return (
-    flaps === undefined ||
-    flappingRestartCount(flaps, now) === null ||
-    now - flaps.readAt >= readCounterEveryMs
-  );
+  if (flaps === undefined || flappingRestartCount(flaps, now) === null) return true;
+  return now - flaps.readAt >= readCounterEveryMs;
 }

@@ -27,8 +27,6 @@ export interface PassEvents extends HealthEvents {
   readonly problems: ReadonlyMap<string, AssignmentProblem>;
   /** The image or the files that each unit is downloading. */
   readonly downloads: ReadonlyMap<string, PendingDownload>;
-  /** Units whose checkpoint could not be written, and why. */
-  readonly unwritten: ReadonlyMap<string, string>;
   readonly awaited: ReadonlyMap<string, AwaitedJob>;
   /** Units whose assignment cannot be parsed. Their published states stay as they are. */
   readonly unreadable: ReadonlySet<string>;
@@ -107,13 +105,10 @@ export class ObservedStates {
       const lost = problems.has(unit) ? null : await this.#health.lostFiles(input, events);
       if (lost !== null) problems.set(unit, lost);
     }
-    await this.#countRestarts(inputs, { runs, events, now });
-    const { awaited, unwritten } = events;
-    const eventful = new Set(
-      [awaited, problems, unwritten, events.downloads, this.#flaps].flatMap((map) => [
-        ...map.keys(),
-      ]),
-    );
+    await this.#countRestarts(inputs, runs, events, now);
+    const { unwritten } = events.checkpoints;
+    const eventsByUnit = [events.awaited, problems, unwritten, events.downloads, this.#flaps];
+    const eventful = new Set(eventsByUnit.flatMap((map) => [...map.keys()]));
     const states = events.isPartial ? this.#states : new Map<string, ObservedUnitState>();
     for (const input of inputs) {
       const { unit, checkpoint } = input;
@@ -141,7 +136,7 @@ export class ObservedStates {
         run: runs.get(unit) ?? null,
         problem: problems.get(unit) ?? null,
         download,
-        unwritten: events.unwritten.get(unit) ?? null,
+        unwritten: unwritten.get(unit) ?? null,
         // A job that an earlier musterd has requested may still be queued.
         awaitsJob:
           events.awaited.has(unit) || (checkpoint?.jobResult === null && input.loaded?.job != null),
@@ -150,12 +145,8 @@ export class ObservedStates {
       });
       const report = Object.assign(derived, health, timer && { timer });
       const isSame = before !== null && isSameReport(before.report, report);
-      states.set(unit, {
-        report,
-        unchangedSince: isSame ? before.unchangedSince : now,
-        input,
-        isPlain,
-      });
+      const unchangedSince = isSame ? before.unchangedSince : now;
+      states.set(unit, { report, unchangedSince, input, isPlain });
       this.#logFlapping(before?.report ?? null, report);
     }
     for (const unit of this.#states.keys()) {
@@ -209,11 +200,9 @@ export class ObservedStates {
 
   async #countRestarts(
     inputs: readonly UnitInput[],
-    {
-      runs,
-      events,
-      now,
-    }: { runs: ReadonlyMap<string, UnitInvocation>; events: PassEvents; now: number },
+    runs: ReadonlyMap<string, UnitInvocation>,
+    events: PassEvents,
+    now: number,
   ): Promise<void> {
     const candidates = inputs.filter(({ unit, loaded }) => {
       if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;
@@ -226,14 +215,12 @@ export class ObservedStates {
     });
     const names = candidates.map(({ unit }) => unit);
     const counts = names.length === 0 ? new Map() : await this.#options.systemd.restarts(names);
+    const historyOf = (unit: string) => this.#flaps.get(unit) ?? emptyRestartHistory;
     for (const [unit, counted] of counts) {
-      this.#flaps.set(
-        unit,
-        recordRestartCounter(this.#flaps.get(unit) ?? emptyRestartHistory, counted, now),
-      );
+      this.#flaps.set(unit, recordRestartCounter(historyOf(unit), counted, now));
     }
     for (const unit of events.healed) {
-      this.#flaps.set(unit, recordRestarts(this.#flaps.get(unit) ?? emptyRestartHistory, 1, now));
+      this.#flaps.set(unit, recordRestarts(historyOf(unit), 1, now));
     }
   }
 

@@ -1,5 +1,5 @@
 import type { Clock, Systemd, TimerReading, TimerState } from '@muster/core';
-import { isUp } from '../decide/is-up.ts';
+import { isUp } from '../decide/predicates.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 
 interface Options {

@@ -1,11 +1,14 @@
 import { CredentialController, credentialFetcherForEtcd } from '@muster/agent';
 import type { FetchCredentialValue, KeptUnitFileCollector } from '@muster/agent';
+import { createApiClient } from '@muster/client';
 import type { Log } from '@muster/core';
+import { messageOf } from '@muster/core';
 import type { ComponentContext, Config } from '@muster/host';
+import { readApiTls, readMembership, tlsPaths, serviceUrl } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { MachineRunner } from '@muster/systemd';
+import { serverName } from '@muster/trust';
 import { openCredentialFiles } from './credential-files.ts';
-import { serverCredentialFetcher } from './fetch-from-servers.ts';
 
 export function credentialFetcher(config: Config, registry: Registry): FetchCredentialValue {
   return config.membership?.role === 'worker'
@@ -32,4 +35,41 @@ export function createCredentialController(
     clock,
     log,
   });
+}
+
+const timeoutMs = 3_000;
+
+/**
+ * Fetches credential values from the servers' API, as a worker has to. A server that refuses or
+ * fails may be cut off from the others, so the next one is asked. Servers and certificates are read
+ * each time, because they change.
+ * @param reachable - returns the server whose etcd is in use. When that changes, the new server is
+ *   asked first.
+ */
+function serverCredentialFetcher(
+  state: string,
+  reachable: () => string | null,
+): FetchCredentialValue {
+  let lastReachable: string | null = null;
+  let lastGood: string | null = null;
+  return async (name) => {
+    const membership = await readMembership(state);
+    if (membership === null || typeof membership === 'string')
+      throw new Error(membership ?? 'this machine has left its cluster');
+    const tls = { ...(await readApiTls(tlsPaths(state, 'api'))), servername: serverName };
+    if (reachable() !== lastReachable) lastGood = lastReachable = reachable();
+    const rank = (address: string): number => (address === lastGood ? 0 : 1);
+    const failures = new Set<string>();
+    for (const address of membership.servers.toSorted((a, b) => rank(a) - rank(b))) {
+      try {
+        const client = createApiClient({ endpoint: serviceUrl(address, 'api'), tls, timeoutMs });
+        const found = await client.credentialValue(name);
+        lastGood = address;
+        return found;
+      } catch (error) {
+        failures.add(messageOf(error));
+      }
+    }
+    throw new Error([...failures].join('; '));
+  };
 }

@@ -54,9 +54,7 @@ export class TreeAnnouncer {
     if (!isSame) this.#onListed();
     await registry.announce(listed);
     const sizes = listed.map((digest) => registry.snapshot().trees.get(digest)?.bytes ?? 0);
-    observer?.stored(
-      listed.length,
-      sizes.reduce((sum, size) => sum + size, 0),
-    );
+    const bytes = sizes.reduce((sum, size) => sum + size, 0);
+    observer?.stored(listed.length, bytes);
   }
 }

@@ -3,7 +3,7 @@ import { StoreUnavailableError } from '@muster/core';
 import { selectedFiles } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { hour, minute, TreeCluster, treeOf } from '../testing/tree-cluster.ts';
-import { TransferRateMonitor } from './transfer-rate.ts';
+import { TransferRateMonitor } from './tree-fetch.ts';
 
 const shop = treeOf('shop', [1_000_000, 1_000_000, 1_000_000]);
 let cluster: TreeCluster;

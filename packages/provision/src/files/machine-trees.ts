@@ -1,11 +1,10 @@
 import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import type { Digest, Manifest, FileSelection, TreeStore, TreeProvider } from '@muster/core/files';
+import type { Digest, FileSelection, Manifest, TreeProvider, TreeStore } from '@muster/core/files';
 import { TreeAnnouncer } from './announcer.ts';
 import { TreeJanitor } from './janitor.ts';
 import { TreeReplicator } from './replicator.ts';
-import { SharedTransfers } from './transfers.ts';
 import { TreeFetch } from './tree-fetch.ts';
 import type { ProgressCallback } from './tree-fetch.ts';
 import type { MachineTreesOptions } from './tree-parts.ts';
@@ -146,5 +145,64 @@ export class MachineTrees implements TreeProvider {
       prune: (unusedMs) => store.prune(unusedMs),
       close: () => store.close(),
     };
+  }
+}
+
+type Fetch = (digest: Digest, progress: ProgressCallback, signal: AbortSignal) => Promise<Manifest>;
+
+interface Transfer {
+  readonly result: Promise<Manifest>;
+  readonly stop: AbortController;
+  /** Contains one progress listener for each waiting caller. */
+  readonly waiting: Listeners;
+  progress: Parameters<ProgressCallback> | null;
+}
+
+/** Shares one download among all callers who want a tree, and cancels it when none is left. */
+class SharedTransfers {
+  readonly #fetch: Fetch;
+  readonly #running = new Map<Digest, Transfer>();
+
+  constructor(fetch: Fetch) {
+    this.#fetch = fetch;
+  }
+
+  join(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const transfer = this.#running.get(digest) ?? this.#begin(digest);
+      const report = (): void => void (transfer.progress && progress(...transfer.progress));
+      const unsubscribe = transfer.waiting.add(report);
+      const leave = (): void => {
+        unsubscribe();
+        reject(signal.reason);
+        if (transfer.waiting.size > 0) return;
+        this.#forget(digest, transfer);
+        transfer.stop.abort();
+      };
+      signal.addEventListener('abort', leave, { once: true });
+      void transfer.result
+        .finally(() => signal.removeEventListener('abort', leave))
+        .then(resolve, reject);
+      report();
+    });
+  }
+
+  #begin(digest: Digest): Transfer {
+    const stop = new AbortController();
+    const report: ProgressCallback = (...progress) => {
+      transfer.progress = progress;
+      transfer.waiting.call();
+    };
+    const result = Promise.resolve()
+      .then(() => this.#fetch(digest, report, stop.signal))
+      .finally(() => this.#forget(digest, transfer));
+    const transfer: Transfer = { result, stop, waiting: new Listeners(), progress: null };
+    this.#running.set(digest, transfer);
+    return transfer;
+  }
+
+  #forget(digest: Digest, transfer: Transfer): void {
+    if (this.#running.get(digest) === transfer) this.#running.delete(digest);
   }
 }

@@ -15,6 +15,8 @@ const transfersAtOnce = { safe: 2, unsafe: 4 };
  */
 const roomCheckMs = 10 * 60_000;
 
+type FetchTree = (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+
 /**
  * Fetches trees in the background: all trees on a keeper, and on other machines the lost or damaged
  * ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
@@ -22,7 +24,7 @@ const roomCheckMs = 10 * 60_000;
 export class TreeReplicator {
   readonly loop: ReconcileLoop;
   readonly #parts: MachineTreesOptions;
-  readonly #fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+  readonly #fetch: FetchTree;
   /** The running transfers, and the failed ones that are waiting for their retry. */
   readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
   readonly #failures = new Map<Digest, number>();
@@ -33,10 +35,7 @@ export class TreeReplicator {
   /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
 
-  constructor(
-    parts: MachineTreesOptions,
-    fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>,
-  ) {
+  constructor(parts: MachineTreesOptions, fetch: FetchTree) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#fetch = fetch;

@@ -31,14 +31,10 @@ export function treeDigestsInText(text: string): Digest[] {
 
 /** Returns the trees that the unit files in `directory` refer to. */
 export async function installedTrees(directory: string): Promise<Digest[]> {
-  const entries = await readdir(directory, { withFileTypes: true }).catch(
-    fallbackOnErrorCodes(['ENOENT'], []),
-  );
-  const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
-  return findIn(
-    names.map((name) => join(directory, name)),
-    ['ENOENT'],
-  );
+  const noneIfMissing = fallbackOnErrorCodes(['ENOENT'], []);
+  const entries = await readdir(directory, { withFileTypes: true }).catch(noneIfMissing);
+  const paths = entries.filter((entry) => entry.isFile()).map(({ name }) => join(directory, name));
+  return findIn(paths, ['ENOENT']);
 }
 
 /**

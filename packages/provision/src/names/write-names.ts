@@ -33,20 +33,17 @@ export async function updateHostsFiles(
       problems.push(`cannot write ${path}: ${reasonOf(error)}`);
     }
   };
+  const doneIfGone = fallbackOnErrorCodes(goneCodes, true);
   // Skip the file if there is nothing to add or remove, so that an unusable one is no problem.
   if (lines.length > 0 || file.needsRelease || (await file.lines()).length > 0)
     await attempt(file.path, () => file.update(lines, watch));
   if (rootHosts !== undefined)
-    await attempt(rootHosts, () =>
-      writeHostsInPlace(rootHosts, lines).catch(fallbackOnErrorCodes(goneCodes, true)),
-    );
+    await attempt(rootHosts, () => writeHostsInPlace(rootHosts, lines).catch(doneIfGone));
   if (run !== null) {
     await attempt('the hosts files of containers', async () => {
       for (const path of await findContainerHosts(run, watch))
         await attempt(path, () =>
-          writeHostsInPlace(path, lines, containerHostsLimits).catch(
-            fallbackOnErrorCodes(goneCodes, true),
-          ),
+          writeHostsInPlace(path, lines, containerHostsLimits).catch(doneIfGone),
         );
       return true;
     });

@@ -87,11 +87,9 @@ export class MachineProber implements Prober {
     const named = probe.address;
     const address = named === '::' ? '::1' : (named ?? usual);
     if (this.#isOwn(address)) return probeNetwork(probe, { address, timeoutMs, route }, signal);
+    const question = describeProbe(probe, address);
     const answer = 'that is no address of this machine';
-    return {
-      type: 'failed',
-      fault: { code: 'connection', question: describeProbe(probe, address), answer },
-    };
+    return { type: 'failed', fault: { code: 'connection', question, answer } };
   }
 
   #isOwn(address: string): boolean {

@@ -58,7 +58,8 @@ async function probeOnce(
   { address, timeoutMs, route }: Target,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  const { promise, end } = outcome();
+  let end: (answer: Answer) => void = () => undefined;
+  const promise = new Promise<Answer>((resolve) => (end = resolve));
   const timeOut = (): void => end(failed('timeout', timeoutMessage(timeoutMs)));
   let timer = setTimeout(timeOut, timeoutMs);
   const connection =
@@ -79,12 +80,6 @@ async function probeOnce(
   const { type, code, answer, excerpt = '' } = result;
   const fault = { code, question: describeProbe(probe, address), answer };
   return excerpt === '' ? { type, fault } : { type, fault, excerpt };
-}
-
-function outcome(): { promise: Promise<Answer>; end: (answer: Answer) => void } {
-  const ends: ((answer: Answer) => void)[] = [];
-  const promise = new Promise<Answer>((resolve) => ends.push(resolve));
-  return { promise, end: (answer) => ends[0]?.(answer) };
 }
 
 function open(host: string, port: number, end: (answer: Answer) => void): Socket {
@@ -126,10 +121,7 @@ function readAnswer(response: IncomingMessage, end: (answer: Answer) => void): (
     const answer = isRedirect
       ? failed('redirect', `${status} to ${harmless(headers.location ?? '')}`)
       : failed('status', String(status));
-    end({
-      ...answer,
-      excerpt: outputExcerpt(first),
-    });
+    end({ ...answer, excerpt: outputExcerpt(first) });
   };
   response.on('data', (chunk: Buffer) => {
     if (bytes < excerptBytes) first = Buffer.concat([first, chunk]).subarray(0, excerptBytes);

@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import type { Socket } from 'node:net';
 import {
   parseUnitFile,
   serializeUnitFile,
@@ -9,23 +12,19 @@ import {
   withTimeout,
 } from '@muster/core';
 import type { Clock, Log, ProcessExit } from '@muster/core';
-import { ReconnectingBus } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
 import { checkUnitPrefix } from '../dbus/unit-names.ts';
 import { serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { addPortFile } from '../files/port-files.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { listenForCommandOutput } from './command-output.ts';
 import { derivedServiceName, deriveService } from './service-copy.ts';
 import type { OriginalService } from './service-copy.ts';
 
-export interface CheckCommandOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+export interface CheckCommandOptions extends ManagerContext {
   /** musterd's runtime directory. */
   readonly directory: string;
   readonly clock: Clock;
@@ -70,7 +69,7 @@ export class CheckCommandRunner {
   /** The callback that waits for the start job of each oneshot service. */
   readonly #waiting = new Map<string, (outcome: JobOutcome) => void>();
   /** The D-Bus connection, which is null until the first command runs. */
-  #link: { readonly bus: ReconnectingBus; readonly calls: ManagerCalls } | null = null;
+  #calls: ManagerCalls | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -82,10 +81,8 @@ export class CheckCommandRunner {
   removeLeftovers(): void {
     this.#remove(this.#socketDirectory);
     try {
-      const names = readdirSync(this.#unitDirectory).filter((name) =>
-        name.startsWith(checkUnitPrefix),
-      );
-      for (const name of names) this.#remove(join(this.#unitDirectory, name));
+      for (const name of readdirSync(this.#unitDirectory))
+        if (name.startsWith(checkUnitPrefix)) this.#remove(join(this.#unitDirectory, name));
     } catch (err) {
       this.#options.log.debug({ err }, 'cannot look for old files of checks');
     }
@@ -114,7 +111,7 @@ export class CheckCommandRunner {
   }
 
   async close(): Promise<void> {
-    await this.#link?.bus.close();
+    await this.#calls?.close();
     for (const end of this.#waiting.values()) end('lost');
   }
 
@@ -147,11 +144,9 @@ export class CheckCommandRunner {
   }
 
   async #readEnd(name: string): Promise<CheckCommandResult> {
-    const [code, status, result] = await Promise.all(
-      ['ExecMainCode', 'ExecMainStatus', 'Result'].map((property) =>
-        this.#connect().property(name, serviceInterface, property),
-      ),
-    );
+    const read = (property: string) => this.#connect().property(name, serviceInterface, property);
+    const properties = ['ExecMainCode', 'ExecMainStatus', 'Result'];
+    const [code, status, result] = await Promise.all(properties.map(read));
     const exit = toProcessExit(Number(code), Number(status));
     if (exit !== null) return { type: 'exited', exit };
     if (result !== 'success') return { type: 'refused', reason: asString(result) };
@@ -194,10 +189,9 @@ export class CheckCommandRunner {
   }
 
   #connect(): ManagerCalls {
-    if (this.#link !== null) return this.#link.calls;
     const { manager, env, clock, log } = this.#options;
 
-    const bus = new ReconnectingBus({
+    this.#calls ??= new ManagerCalls({
       address: defaultBusAddress(manager, env),
       matches: [jobRemovedMatchRule],
       clock,
@@ -207,8 +201,7 @@ export class CheckCommandRunner {
       },
       onLost: () => this.#waiting.forEach((end) => end('lost')),
     });
-    this.#link = { bus, calls: new ManagerCalls(bus) };
-    return this.#link.calls;
+    return this.#calls;
   }
 }
 
@@ -260,4 +253,37 @@ function checkServiceText(
     Object.entries(options).map(([name, value]) => ({ section, name, value })),
   );
   return serializeUnitFile(deriveService(original, added));
+}
+
+const keptBytes = 200;
+/** Reading stops after this much output, so that the command blocks and times out. */
+const maxBytes = 1024 * 1024;
+
+interface CommandOutput {
+  /** Closes the socket, and returns the beginning of what the command has written. */
+  close(): Promise<Buffer>;
+}
+
+/** Opens a Unix socket for a command's output. With a file, a noisy command could fill /run. */
+async function listenForCommandOutput(path: string): Promise<CommandOutput> {
+  const sockets = new Set<Socket>();
+  let first = Buffer.alloc(0);
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on('error', () => socket.destroy());
+    socket.on('data', (chunk: Buffer) => {
+      if (first.length < keptBytes) first = Buffer.concat([first, chunk]).subarray(0, keptBytes);
+      if (socket.bytesRead > maxBytes) socket.pause();
+    });
+  });
+  rmSync(path, { force: true });
+  await once(server.listen(path), 'listening');
+  server.on('error', () => undefined);
+  return {
+    close: async () => {
+      for (const socket of sockets) socket.destroy();
+      await new Promise((resolve) => server.close(resolve));
+      return first;
+    },
+  };
 }

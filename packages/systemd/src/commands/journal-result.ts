@@ -1,6 +1,6 @@
 import { exitCodes, parseRecord } from '@muster/core';
 import type { ProcessExit, UnitInvocation } from '@muster/core';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 
 /** The journal ids of systemd's messages that a process exited, or a unit failed or succeeded. */
@@ -14,7 +14,7 @@ const timeoutMs = 2_000;
 
 /** Reads from the journal how a past run of a unit ended, or returns null. Never rejects. */
 export async function readRunResultFromJournal(
-  { manager, env }: { readonly manager: ManagerKind; readonly env: Environment },
+  { manager, env }: ManagerContext,
   unit: string,
   invocationId: string | null,
 ): Promise<UnitInvocation | null> {

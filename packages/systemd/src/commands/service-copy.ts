@@ -39,11 +39,7 @@ export function derivedServiceName(unit: string, prefix: string): string {
  */
 export function deriveService(original: OriginalService, added: readonly UnitOption[]): UnitFile {
   const { unit, file, user, slice } = original;
-  const service = (name: string, value: string): UnitOption => ({
-    section: 'Service',
-    name,
-    value,
-  });
+  const service = (name: string, value: string) => ({ section: 'Service', name, value });
   const isDynamic = isYes(lastOption(file, 'Service', 'DynamicUser'));
   // A confined unit keeps its forced user: systemd may have loaded another unit of this name.
   const isConfined = lastOption(file, 'X-Muster', 'Confined') !== null;

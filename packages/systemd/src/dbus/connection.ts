@@ -114,16 +114,13 @@ export class BusConnection {
     if (isSlow) this.#slowCalls += 1;
     // Send job requests in one write, because systemd orders only jobs that are queued together.
     if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
-    const answer = this.#limited<readonly unknown[]>(
-      described,
-      isSlow ? slowLimitMs : callLimitMs,
-      (resolve, reject) => {
-        this.#bus.call(toMessage(call)).then(
-          (reply) => resolve(reply === null ? [] : plainBody(reply)),
-          (error: unknown) => reject(this.#translate(described, error)),
-        );
-      },
-    );
+    const limitMs = isSlow ? slowLimitMs : callLimitMs;
+    const answer = this.#limited<readonly unknown[]>(described, limitMs, (resolve, reject) => {
+      this.#bus.call(toMessage(call)).then(
+        (reply) => resolve(reply === null ? [] : plainBody(reply)),
+        (error: unknown) => reject(this.#translate(described, error)),
+      );
+    });
     if (!isSlow) return answer;
     return answer.finally(() => {
       this.#slowCalls -= 1;
@@ -159,10 +156,7 @@ export class BusConnection {
     begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
   ): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      if (this.#failure !== null) {
-        reject(this.#failure);
-        return;
-      }
+      if (this.#failure !== null) throw this.#failure;
       const onTime = (): void => {
         // If this process was paused, the response may be waiting. Let the event loop read it
         // first.
@@ -177,21 +171,16 @@ export class BusConnection {
         clearTimeout(timer);
         this.#pending.delete(onDown);
       };
-      const onDown = (error: SystemdUnavailableError): void => {
+      const onDown = (error: unknown): void => {
         settle();
         reject(error);
       };
       this.#pending.add(onDown);
-      begin(
-        (value) => {
-          settle();
-          resolve(value);
-        },
-        (error) => {
-          settle();
-          reject(error);
-        },
-      );
+      const onAnswer = (value: T): void => {
+        settle();
+        resolve(value);
+      };
+      begin(onAnswer, onDown);
     });
   }
 
@@ -240,12 +229,8 @@ function toMessage(call: BusCall): Message {
 }
 
 function toSignal(message: Message): BusSignal {
-  return {
-    path: message.path,
-    interface: message.interface,
-    member: message.member,
-    body: plainBody(message),
-  };
+  const { path, member } = message;
+  return { path, interface: message.interface, member, body: plainBody(message) };
 }
 
 function text(error: unknown): string {

@@ -1,4 +1,5 @@
-import type { ReconnectingBus } from './bus.ts';
+import { ReconnectingBus } from './bus.ts';
+import type { BusOptions } from './bus.ts';
 import { Semaphore } from './semaphore.ts';
 import { unitObjectPath } from './unit-names.ts';
 
@@ -26,8 +27,13 @@ export class ManagerCalls {
   readonly #bus: ReconnectingBus;
   readonly #calls = new Semaphore({ maxPermits: maxParallelCalls });
 
-  constructor(bus: ReconnectingBus) {
-    this.#bus = bus;
+  /** Opens a connection of its own in the background. */
+  constructor(options: BusOptions) {
+    this.#bus = new ReconnectingBus(options);
+  }
+
+  close(): Promise<void> {
+    return this.#bus.close();
   }
 
   /** Bypasses the concurrency limit. Use it only for calls that never come in large numbers. */

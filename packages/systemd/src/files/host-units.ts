@@ -53,10 +53,8 @@ function namesForBatch(directories: readonly string[]): ReadonlySet<string> | nu
 
 function listNames(directories: readonly string[]): Set<string> | null {
   try {
-    const existing = directories.filter(
-      (path) => statSync(path, { throwIfNoEntry: false }) !== undefined,
-    );
-    return new Set(existing.flatMap((path) => readdirSync(path)));
+    const exists = (path: string) => statSync(path, { throwIfNoEntry: false }) !== undefined;
+    return new Set(directories.filter(exists).flatMap((path) => readdirSync(path)));
   } catch {
     // Fall back to single lookups, which can work in a directory that cannot be listed.
     return null;

@@ -9,6 +9,12 @@ export type ManagerKind = 'system' | 'user';
 /** The environment variables of this process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** A service manager, and the environment for finding it and for running programs. */
+export interface ManagerContext {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+}
+
 /** Returns the D-Bus address of a service manager. @throws {InvalidInputError} */
 export function defaultBusAddress(manager: ManagerKind, env: Environment): string {
   if (manager === 'system') {
@@ -48,11 +54,7 @@ export function namesOfThisMachine(): MachineSpecifiers {
 }
 
 /** Returns the values of the path specifiers that do not depend on the unit, such as `%t`. */
-export function machineSpecifiers(of: {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
-}): Record<string, string> {
-  const { manager, env } = of;
+export function machineSpecifiers({ manager, env }: ManagerContext): Record<string, string> {
   const home = env['HOME'] ?? '/root';
   const isUser = manager === 'user';
   const state = env['XDG_STATE_HOME'] ?? `${home}/.local/state`;

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readRunMark, writeRunMark } from './run-marks.ts';
-import { addMusterLines, stripMusterLines } from './written-text.ts';
+import { addMusterLines, stripMusterLines } from './unit-files.ts';
 
 const job = 'job.service';
 let directory: string;

@@ -1,20 +1,24 @@
 import { hash as digest } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import { dirname } from 'node:path';
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
 import { factsOf, optionValues, parseUnitFile, jobRunStages } from '@muster/core';
 import type { JobRunMark, JobRunStage } from '@muster/core';
 import { readConfinedMark } from '@muster/core/confinement';
 import { unlessMissing } from '../programs/system-errors.ts';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
-import {
-  permitSandboxedRun,
-  readSandboxedRunStage,
-  removeSandboxStages,
-  sandboxedOnceGuard,
-  withdrawSandboxedRun,
-} from './sandbox-stages.ts';
-import type { OnceGuardLines } from './sandbox-stages.ts';
 
 /*
  * The mark of a job with `Once=yes` is one file. It contains the id of the run, and its name ends
@@ -120,4 +124,77 @@ function mayBeConfined(name: string, unitDirectory: string | undefined): boolean
 /** Returns a mark's path. The name is hashed, since it may be too long or have a backslash. */
 function markPath(directory: string, name: string): string {
   return `${directory}/once/${digest('sha1', name)}`;
+}
+
+/*
+ * A confined job with `Once=yes` cannot rename its mark, because a command with `+` would run as
+ * root with the job's LD_PRELOAD. It sees a folder with an empty file for each stage, and writes
+ * into them. It can lie about its own run, but it cannot create a file or a link for root to
+ * follow.
+ *
+ * The job can make the files as large as it likes, and a full /run stops systemd's reloads. So they
+ * are on the disk. Only a link beside the mark leads to them, and a reboot removes both link and
+ * mark.
+ */
+
+const inside = '/run/muster-once';
+const latestFirst = ['succeeded', 'failed', 'begun'] as const;
+
+/** Only root can enter this parent folder, so only the job can reach the files inside. */
+const outer = (mark: string): string => `${mark}.sandbox`;
+const folder = (mark: string): string => `${outer(mark)}/stages`;
+const onDisk = (mark: string, state: string): string => resolve(state, 'once', basename(mark));
+
+/** The extra unit-file lines of a `Once=yes` job, and the commands that record its stages. */
+interface OnceGuardLines {
+  readonly unit: readonly string[];
+  readonly service: readonly string[];
+  readonly begin: string;
+  readonly succeed: string;
+  readonly end: string;
+}
+
+function sandboxedOnceGuard(mark: string): OnceGuardLines {
+  const shell = (script: string): string => `/bin/sh -c 'cd ${inside} || exit; ${script}'`;
+  return {
+    unit: [
+      `ConditionFileNotEmpty=!${folder(mark)}/succeeded`,
+      `AssertFileNotEmpty=!${folder(mark)}/begun`,
+    ],
+    service: [`BindPaths=-"${folder(mark)}":${inside}`],
+    // The job writes `begun` before it tests `permitted`, and musterd removes `permitted` before it
+    // tests `begun`, so at least one of them sees the other.
+    begin: shell('test ! -s begun && echo >begun && { test -e permitted || ! : >begun; }'),
+    succeed: shell('test -s begun && echo >succeeded'),
+    // The folder is gone if the mark was replaced before the job has been stopped.
+    end: `-${shell('test ! -s begun || test -s succeeded || echo >failed')}`,
+  };
+}
+
+function permitSandboxedRun(mark: string, state: string): void {
+  mkdirSync(onDisk(mark, state), { recursive: true, mode: 0o700 });
+  symlinkSync(onDisk(mark, state), outer(mark));
+  mkdirSync(folder(mark));
+  chmodSync(folder(mark), 0o755);
+  writeFileSync(`${folder(mark)}/permitted`, '', { mode: 0o644 });
+  for (const stage of latestFirst) {
+    writeFileSync(`${folder(mark)}/${stage}`, '');
+    chmodSync(`${folder(mark)}/${stage}`, 0o666);
+  }
+}
+
+function withdrawSandboxedRun(mark: string): void {
+  rmSync(`${folder(mark)}/permitted`, { force: true });
+}
+
+/** Returns the latest stage that a confined job has recorded, or undefined if it has not begun. */
+function readSandboxedRunStage(mark: string): JobRunStage | undefined {
+  return latestFirst.find(
+    (stage) => (statSync(`${folder(mark)}/${stage}`, { throwIfNoEntry: false })?.size ?? 0) > 0,
+  );
+}
+
+function removeSandboxStages(mark: string, state: string): void {
+  if (lstatSync(outer(mark), { throwIfNoEntry: false }) !== undefined) unlinkSync(outer(mark));
+  if (existsSync(onDisk(mark, state))) rmSync(onDisk(mark, state), { recursive: true });
 }

@@ -11,16 +11,28 @@ import {
 } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
-import { UnitFileSyntaxError, parseUnitFile, readInstallSection } from '@muster/core';
+import {
+  parseUnitFile,
+  readInstallSection,
+  refuseManualOptions,
+  tryParseUnitFile,
+  UnitFileSyntaxError,
+} from '@muster/core';
 import type { UnitFileWrite, InstallLink, MachineSpecifiers } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
 import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
-import { hasLeaseBinding, leaseGuardUnitName } from './lease-binding.ts';
+import {
+  addLeaseBinding,
+  hasLeaseBinding,
+  leaseBindingHeader,
+  leaseGuardUnitName,
+} from './lease-binding.ts';
 import { namesOfThisMachine } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
-import { addMusterLines, stripMusterLines } from './written-text.ts';
+import { addPortFile, portFileHeader } from './port-files.ts';
+import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
 
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
 const markerLine = (hash: string): string =>
@@ -131,10 +143,8 @@ export class UnitFiles {
     hostDirectories: readonly string[],
   ): UnitFileWrite {
     if (!matchesUnitFileHash(file.text, file.hash)) {
-      return {
-        type: 'refused',
-        reason: `the text of ${name} does not match its hash ${file.hash}`,
-      };
+      const reason = `the text of ${name} does not match its hash ${file.hash}`;
+      return { type: 'refused', reason };
     }
     const conflict = hostUnitConflict(name, hostDirectories);
     if (conflict !== null) return { type: 'refused', reason: conflict };
@@ -151,11 +161,8 @@ export class UnitFiles {
     if (hash !== file.hash) {
       const composed = addMusterLines(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
-      this.#remember(name, {
-        stamp: stampOf(lstatSync(path)),
-        hash: file.hash,
-        isBound: hasLeaseBinding(composed),
-      });
+      const isBound = hasLeaseBinding(composed);
+      this.#remember(name, { stamp: stampOf(lstatSync(path)), hash: file.hash, isBound });
     }
     if (!areLinked) this.#links.removeExcept(name, links);
     this.#touchDirectory();
@@ -313,10 +320,8 @@ export function readManagedUnitFile(path: string): { hash: string; text: string 
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const hash = isFile ? readMarker(path) : null;
   if (hash === null) return null;
-  return {
-    hash,
-    text: stripMusterLines(readFileSync(path, 'utf8').slice(markerLine(hash).length)),
-  };
+  const written = readFileSync(path, 'utf8').slice(markerLine(hash).length);
+  return { hash, text: stripMusterLines(written) };
 }
 
 /** Detects a lease-bound service of `musterctl run`, which may outlive its original unit. */
@@ -338,4 +343,33 @@ function readMarker(path: string): string | null {
     closeSync(descriptor);
   }
   return marker.exec(head.toString('latin1'))?.[1] ?? null;
+}
+
+const manualJobsHeader = '\n# Added by muster: it has to start and stop this unit itself.\n';
+
+/** Returns what follows the first line of a unit file: the original text and what muster adds. */
+export function addMusterLines(name: string, text: string, guardDirectory: string): string {
+  const gated = addOnceGuardLines(name, allowManualJobs(text), guardDirectory);
+  return addLeaseBinding(name, addPortFile(name, gated, guardDirectory), guardDirectory);
+}
+
+/** Returns the original text, without the lines that `addMusterLines` adds. */
+export function stripMusterLines(composed: string): string {
+  const lastFirst = [leaseBindingHeader, portFileHeader, onceGuardHeader, manualJobsHeader];
+  return lastFirst.reduce((text, header) => {
+    const end = text.lastIndexOf(header);
+    return end < 0 ? text : text.slice(0, end);
+  }, composed);
+}
+
+/**
+ * Adds lines that override `RefuseManualStop=` and `RefuseManualStart=`. With these options systemd
+ * would refuse all jobs of muster, and the unit could never be removed from the machine.
+ */
+function allowManualJobs(text: string): string {
+  // Most units do not have these options and need not be parsed.
+  if (!text.includes('RefuseManual')) return text;
+  const refusals = refuseManualOptions(tryParseUnitFile(text) ?? { options: [] });
+  const lines = refusals.map((option) => `${option}=no\n`);
+  return lines.length === 0 ? text : `${text}${manualJobsHeader}[Unit]\n${lines.join('')}`;
 }

@@ -1,6 +1,7 @@
 import { SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { ReconnectingBus } from '../dbus/bus.ts';
+import type { BusCall } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
@@ -32,18 +33,11 @@ export interface HostSystem {
   close(): Promise<void>;
 }
 
-interface Service {
-  readonly destination: string;
-  readonly path: string;
-  readonly interface: string;
-}
+type Service = Pick<BusCall, 'destination' | 'path' | 'interface'>;
 
 function service(name: string, suffix = '.Manager'): Service {
-  return {
-    destination: name,
-    path: `/${name.replaceAll('.', '/')}`,
-    interface: `${name}${suffix}`,
-  };
+  const path = `/${name.replaceAll('.', '/')}`;
+  return { destination: name, path, interface: `${name}${suffix}` };
 }
 
 const messageBus = service('org.freedesktop.DBus', '');

@@ -5,14 +5,12 @@ import { pathBelow } from '@muster/core/files';
 import type { TreeMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
 
-interface UnitHostOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+interface UnitHostOptions extends ManagerContext {
   /** musterd's state and runtime directories. */
   readonly ownDirectories: readonly string[];
   /** The hosts file for units with their own root. Once it exists, musterd keeps it current. */

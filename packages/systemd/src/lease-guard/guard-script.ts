@@ -101,14 +101,9 @@ esac
  * @param systemctl - the command that calls this manager, such as `systemctl` and `--user`
  */
 export function leaseGuardUnitText(directory: string, systemctl: readonly string[]): string {
-  const run = (verb: string): string =>
-    [
-      '/bin/sh',
-      quote(`${directory}/lease-guard`),
-      verb,
-      quote(directory),
-      ...systemctl.map(quote),
-    ].join(' ');
+  const script = quote(`${directory}/lease-guard`);
+  const args = [directory, ...systemctl].map(quote).join(' ');
+  const run = (verb: string): string => `/bin/sh ${script} ${verb} ${args}`;
   return `# Written by muster: units with OnPartition=stop end with this one.
 [Unit]
 Description=muster: stops units with OnPartition=stop when this machine has lost its lease

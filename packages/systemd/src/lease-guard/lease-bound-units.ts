@@ -1,10 +1,12 @@
-import type { UnitFileWrite, LoadedUnit, Revision } from '@muster/core';
+import type { UnitFileWrite, LoadedUnit, Revision, Systemd } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
 import { UnitFiles } from '../files/unit-files.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import type { LeaseGuardOptions } from './lease-guard.ts';
+
+export type FileToWrite = Parameters<Systemd['writeFile']>[1];
 
 interface WriteContext {
   readonly hostDirectories: readonly string[];
@@ -38,19 +40,15 @@ export class LeaseBoundUnits {
    * Writes a unit file. Before it binds an existing unit to the lease, it starts the guard: systemd
    * stops a running unit as soon as it is bound to a unit that is not active.
    */
-  async write(
-    name: string,
-    file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-    { hostDirectories, startGuard }: WriteContext,
-  ): Promise<UnitFileWrite> {
+  async write(name: string, file: FileToWrite, context: WriteContext): Promise<UnitFileWrite> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
       this.guard.install();
-      if (this.files.isUnbound(name)) await startGuard();
+      if (this.files.isUnbound(name)) await context.startGuard();
       this.guard.install();
       this.guard.setEpoch(name, file.epoch ?? 0);
     } else this.guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
-    const written = this.files.write(name, file, hostDirectories);
+    const written = this.files.write(name, file, context.hostDirectories);
     this.#updateGuard();
     return written;
   }

@@ -54,17 +54,15 @@ export class LeaseGuard {
   install(): void {
     if (this.#isCurrent) return;
     const { directory, unitDirectory, systemctl } = this.#options;
+    const unitPath = join(unitDirectory, leaseGuardUnitName);
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
     // If /run is too full to replace an older version's guard, that guard still needs deadlines.
-    this.#isInstalled ||= existsSync(join(unitDirectory, leaseGuardUnitName));
+    this.#isInstalled ||= existsSync(unitPath);
     const isReplaced = replaceIfOther(join(directory, 'lease-guard'), leaseGuardScript);
     // The script of another version does not remove this file when it starts.
     if (isReplaced) rmSync(join(directory, 'ending'), { force: true });
-    replaceIfOther(
-      join(unitDirectory, leaseGuardUnitName),
-      leaseGuardUnitText(directory, systemctl),
-    );
+    replaceIfOther(unitPath, leaseGuardUnitText(directory, systemctl));
     this.#isInstalled = true;
     this.#isCurrent = true;
     this.#writeDeadlines();
@@ -79,17 +77,11 @@ export class LeaseGuard {
     const { directory, unitDirectory } = this.#options;
     this.#isInstalled = false;
     this.#isCurrent = false;
-    const lease = join(directory, 'lease');
-    for (const path of [
-      join(unitDirectory, leaseGuardUnitName),
-      lease,
-      `${lease}${spareFileSuffix}`,
-    ]) {
-      rmSync(path, { force: true });
-    }
-    rmSync(join(directory, 'ending'), { force: true });
-    rmSync(join(directory, 'fenced'), { force: true, recursive: true });
-    rmSync(join(directory, 'epoch'), { force: true, recursive: true });
+    rmSync(join(unitDirectory, leaseGuardUnitName), { force: true });
+    for (const file of ['lease', `lease${spareFileSuffix}`, 'ending'])
+      rmSync(join(directory, file), { force: true });
+    for (const folder of ['fenced', 'epoch'])
+      rmSync(join(directory, folder), { force: true, recursive: true });
   }
 
   setEpoch(unit: string, epoch: Revision): void {
@@ -110,14 +102,13 @@ export class LeaseGuard {
    * stops a unit.
    */
   fenced(): ReadonlyMap<string, number> {
-    if (!this.#isInstalled) return new Map();
-    const units = readdirSync(join(this.#options.directory, 'fenced'));
-    return new Map(
-      units.flatMap((unit) => {
-        const time = this.#markTime(unit);
-        return time === null ? [] : [[unit, time]];
-      }),
-    );
+    const marks = new Map<string, number>();
+    if (!this.#isInstalled) return marks;
+    for (const unit of readdirSync(join(this.#options.directory, 'fenced'))) {
+      const time = this.#markTime(unit);
+      if (time !== null) marks.set(unit, time);
+    }
+    return marks;
   }
 
   /** Removes a unit's fenced mark. With `time`, it does so only if the mark still has that time. */
@@ -141,10 +132,8 @@ export class LeaseGuard {
     const { stopAt, killAt } = this.#deadlines;
     // The times are rounded down, so that the guard acts slightly early and never late.
     const hundredths = [stopAt, killAt].map((ms) => Math.max(0, Math.floor(ms / 10)));
-    replaceFileUsingSpare(
-      join(this.#options.directory, 'lease'),
-      `${hundredths.join(' ').padEnd(40)}\n`,
-    );
+    const path = join(this.#options.directory, 'lease');
+    replaceFileUsingSpare(path, `${hundredths.join(' ').padEnd(40)}\n`);
   }
 
   /** Returns the deadlines that an earlier musterd process wrote, or null if there are none. */

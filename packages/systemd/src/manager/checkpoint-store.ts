@@ -1,9 +1,16 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Log, CheckpointStore, UnitCheckpoint } from '@muster/core';
+import type {
+  CheckpointStore,
+  InvocationNote,
+  JsonFields,
+  Log,
+  Parsed,
+  UnitCheckpoint,
+} from '@muster/core';
+import { parseRecord, readCheckState, readCrash } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
-import { parseCheckpoint } from './parse-checkpoint.ts';
 
 export interface CheckpointStoreOptions {
   /** A directory that a reboot empties. It is made when the first checkpoint is written. */
@@ -106,4 +113,49 @@ export function checkpointFileName(unit: string): string {
   if (escaped.length <= maxPlainLength && !escaped.startsWith('.')) return escaped + suffix;
   const digest = createHash('sha1').update(unit).digest('hex');
   return `${escaped.replace(/^\.+/, '').slice(0, 150)}~${digest}${suffix}`;
+}
+
+export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
+  return parseRecord(text, (f) => ({
+    unit: f.matching('unit', /./, 'a name'),
+    bootId: f.text('bootId'),
+    answers: f.count('answers'),
+    incarnation: f.count('incarnation'),
+    hash: f.text('hash'),
+    ...f.optionalTexts('runsWith', 'restartOf'),
+    desiredState: f.oneOf('desiredState', ['loaded', 'launched']),
+    restarts: f.count('restarts'),
+    ...f.optionalCounts('starts', 'stay', 'run', 'credentialRevision', 'providedRevision'),
+    ...f.optionalCounts('leavesUntil', 'acceptedAt', 'port'),
+    pending: f.isNull('pending') ? null : f.oneOf('pending', ['start', 'stop', 'restart']),
+    ...f.optionalPart('begins', (begins) => ({
+      hash: begins.text('hash'),
+      restarts: begins.count('restarts'),
+      ...begins.optionalTexts('after'),
+      ...begins.optionalCounts('credentialRevision', 'providedRevision'),
+    })),
+    wasStarted: f.flag('wasStarted'),
+    jobResult: f.textOrNull('jobResult'),
+    ...f.optionalPart('note', readNote),
+  }));
+}
+
+function readNote(f: JsonFields): InvocationNote {
+  return {
+    ...f.optionalPart('active', (active) => ({
+      invocationId: active.text('invocationId'),
+      since: active.amount('since'),
+      ...active.optionalPart('mounted', () => active.texts('mounted')),
+      ...active.optionalPart('destinations', () => active.texts('destinations')),
+    })),
+    ...f.optionalTexts('ended'),
+    ...f.optionalPart('crash', readCrash),
+    ...f.optionalPart('check', (check) => ({
+      invocationId: check.text('invocationId'),
+      key: check.text('key'),
+      state: readCheckState(check.object('state')),
+      since: check.amount('since'),
+      holdMs: check.amount('holdMs'),
+    })),
+  };
 }

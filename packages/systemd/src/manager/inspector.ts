@@ -63,9 +63,8 @@ async function unitsUp({ manager, env, unitsUpDirectory }: InspectorOptions): Pr
   const names = await readdir(directory).catch((cause: unknown) => {
     throw new SystemdUnavailableError(`cannot read ${directory}`, { cause });
   });
-  return new Set(
-    names.flatMap((name) => (name.startsWith(prefix) ? [name.slice(prefix.length)] : [])),
-  );
+  const links = names.filter((name) => name.startsWith(prefix));
+  return new Set(links.map((name) => name.slice(prefix.length)));
 }
 
 const usedProperties = ['Id', 'MemoryCurrent', 'CPUUsageNSec', 'TasksCurrent'] as const;
@@ -92,24 +91,21 @@ function parseCounter(text: string): number | null {
 /** Parses the output of `systemctl show`: one block for each unit, separated by blank lines. */
 function parseUse(text: string): UnitUsage[] {
   return text.split('\n\n').flatMap((block) => {
-    const values = new Map(
-      block.split('\n').map((line) => {
-        const equals = line.indexOf('=');
-        return [line.slice(0, equals), line.slice(equals + 1)] as const;
-      }),
-    );
+    const values = new Map<string, string>();
+    for (const line of block.split('\n')) {
+      const equals = line.indexOf('=');
+      values.set(line.slice(0, equals), line.slice(equals + 1));
+    }
     const unit = values.get('Id');
     if (unit === undefined || unit === '') return [];
     const numberOf = (property: (typeof usedProperties)[number]): number | null =>
       parseCounter(values.get(property) ?? '');
-    return [
-      {
-        unit,
-        memoryBytes: numberOf('MemoryCurrent'),
-        cpuNs: numberOf('CPUUsageNSec'),
-        tasks: numberOf('TasksCurrent'),
-      },
-    ];
+    return {
+      unit,
+      memoryBytes: numberOf('MemoryCurrent'),
+      cpuNs: numberOf('CPUUsageNSec'),
+      tasks: numberOf('TasksCurrent'),
+    };
   });
 }
 
@@ -119,10 +115,8 @@ function parseUse(text: string): UnitUsage[] {
  */
 async function runSystemctl(args: readonly string[], env: Environment): Promise<string> {
   const options = { env: plainOutputEnvironment(env), timeoutMs };
-  const { status, signal, errorCode, stdout, stderr } = await runProgram(
-    ['systemctl', ...args],
-    options,
-  );
+  const command = ['systemctl', ...args];
+  const { status, signal, errorCode, stdout, stderr } = await runProgram(command, options);
   if (signal === 'SIGKILL')
     throw new SystemdUnavailableError(`systemctl gave no answer within ${timeoutMs / 1000} s`);
   if (stdout !== '' || status === 4) return stdout + stderr;

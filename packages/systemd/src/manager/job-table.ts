@@ -52,9 +52,8 @@ export class JobTable {
     const requests = this.#requests.get(path) ?? [];
     this.lost([path]);
     // A restarted manager reuses job numbers. If the unit differs, this is not the requested job.
-    return requests
-      .filter((request) => request.unit === unit)
-      .map((request) => ({ unit: request.unit, type: request.type, result }));
+    const own = requests.filter((request) => request.unit === unit);
+    return own.map(({ type }) => ({ unit, type, result }));
   }
 
   /** Returns the paths of the tracked jobs, to compare with a list that is requested afterwards. */

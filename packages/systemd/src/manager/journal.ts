@@ -134,10 +134,8 @@ async function* show(
 /** Removes journalctl's notices about an empty or only partly readable journal. */
 function withoutNotices(errorOutput: string): string {
   const isNotice = /^(Hint: |\s|No journal files were found\.$)/;
-  return errorOutput
-    .split('\n')
-    .filter((line) => !isNotice.test(line))
-    .join('\n');
+  const lines = errorOutput.split('\n');
+  return lines.filter((line) => !isNotice.test(line)).join('\n');
 }
 
 function refusal(message: string): InvalidInputError | SystemdUnavailableError {

@@ -123,9 +123,8 @@ export class LocalTimers implements SystemdTimers {
       if (isMet !== true) return { at, result: conditionNotMet };
       if (isAsserted !== true) return { at, result: 'assert' };
     }
-    const { result, exit } = await readUnitRun(job, (from, p) =>
-      this.#calls.property(job, from, p),
-    );
+    const read = (from: string, property: string) => this.#calls.property(job, from, property);
+    const { result, exit } = await readUnitRun(job, read);
     return { at, result: result ?? 'success', exit: exit ?? undefined };
   }
 

@@ -1,11 +1,9 @@
 import { join } from 'node:path';
 import type {
-  Clock,
   UnitFileWrite,
   JobEnd,
   LeaseDeadlines,
   LoadedUnit,
-  Log,
   Revision,
   JobRunMark,
   InvocationTimes,
@@ -15,8 +13,8 @@ import type {
   Unsubscribe,
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
+import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { ReconnectingBus } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls, managerSignalMatchRules } from '../dbus/manager-calls.ts';
@@ -32,6 +30,7 @@ import {
 import { openUnitPorts } from '../files/port-files.ts';
 import { readRunMark, writeRunMark } from '../files/run-marks.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
+import type { FileToWrite } from '../lease-guard/lease-bound-units.ts';
 import { startGuard, waitForOldGuardToEnd } from '../lease-guard/start-guard.ts';
 import { ExecWaiter, isBeforeExec } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
@@ -65,9 +64,6 @@ export function openSystemd(options: SystemdOptions): Systemd & { close(): Promi
 class LocalSystemd implements Systemd {
   readonly ports: Systemd['ports'];
   readonly timers: LocalTimers;
-  readonly #bus: ReconnectingBus;
-  readonly #log: Log;
-  readonly #clock: Clock;
   readonly #options: SystemdOptions;
   readonly #units: LeaseBoundUnits;
   readonly #jobs = new JobTable();
@@ -87,14 +83,10 @@ class LocalSystemd implements Systemd {
   constructor(options: SystemdOptions) {
     const { manager, clock, log } = options;
     this.ports = openUnitPorts(options.guardDirectory);
-    this.#log = log;
-    this.#clock = clock;
     this.#jobListeners = new Listeners(log);
     this.#changeListeners = new Listeners(log);
-    this.#jobPermits = new Semaphore({
-      maxPermits: maxUnfinishedJobs,
-      expiry: { ms: permitExpiryMs, clock },
-    });
+    const expiry = { ms: permitExpiryMs, clock };
+    this.#jobPermits = new Semaphore({ maxPermits: maxUnfinishedJobs, expiry });
     const unitDirectory = options.unitDirectory ?? defaultUnitDirectory(manager, options.env);
     this.#options = { ...options, unitDirectory };
     this.#units = new LeaseBoundUnits({
@@ -104,7 +96,7 @@ class LocalSystemd implements Systemd {
     });
     const exportDirectory = join(defaultRuntimeDirectory(manager, options.env), 'systemd/units');
     this.#list = new UnitListCache(exportDirectory, clock);
-    this.#bus = new ReconnectingBus({
+    this.#calls = new ManagerCalls({
       address: options.busAddress ?? defaultBusAddress(manager, options.env),
       matches: managerSignalMatchRules,
       clock,
@@ -121,7 +113,6 @@ class LocalSystemd implements Systemd {
       onLost: () => this.#jobPermits.releaseAll(),
       observer: options.observer,
     });
-    this.#calls = new ManagerCalls(this.#bus);
     this.timers = new LocalTimers(this.#calls, options);
     this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
     this.#skips = new SkippedStartDetector({ calls: this.#calls, unitDirectory, log });
@@ -173,7 +164,7 @@ class LocalSystemd implements Systemd {
   }
 
   pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
-    return this.#reader.pastRun(name, invocationId);
+    return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
@@ -202,7 +193,7 @@ class LocalSystemd implements Systemd {
     } catch (error) {
       if (!(error instanceof SystemdRefusedError)) throw error;
       // The unit is not loaded, or its last process has just ended.
-      this.#log.debug({ unit: name, err: error }, 'nothing to kill');
+      this.#options.log.debug({ unit: name, err: error }, 'nothing to kill');
     } finally {
       this.#list.invalidate();
     }
@@ -222,11 +213,9 @@ class LocalSystemd implements Systemd {
    * Reloads systemd. If a reload is running, it queues another: that one may have read old files.
    */
   reload(): Promise<void> {
-    if (this.#reloading === null) return this.#reload();
-    this.#nextReload ??= this.#reloading.then(
-      () => this.#reload(),
-      () => this.#reload(),
-    );
+    const reload = (): Promise<void> => this.#reload();
+    if (this.#reloading === null) return reload();
+    this.#nextReload ??= this.#reloading.then(reload, reload);
     return this.#nextReload;
   }
 
@@ -234,14 +223,11 @@ class LocalSystemd implements Systemd {
     return (await this.#calls.managerProperty('SystemState')) === 'stopping';
   }
 
-  async writeFile(
-    name: string,
-    file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<UnitFileWrite> {
+  async writeFile(name: string, file: FileToWrite): Promise<UnitFileWrite> {
     this.#hostDirectories ??= this.#readHostDirectories();
     return this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,
-      startGuard: () => startGuard(this.#calls, this.#clock),
+      startGuard: () => startGuard(this.#calls, this.#options.clock),
     });
   }
 
@@ -305,7 +291,7 @@ class LocalSystemd implements Systemd {
 
   async close(): Promise<void> {
     this.#execWaits.close();
-    await this.#bus.close();
+    await this.#calls.close();
     this.#jobPermits.releaseAll();
     this.#jobPermits.close();
   }
@@ -314,7 +300,7 @@ class LocalSystemd implements Systemd {
     await this.#rejectHostUnit(name);
     this.#execWaits.requesting(name, type);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
-    if (isEnding()) await waitForOldGuardToEnd(this.#calls, this.#clock, isEnding);
+    if (isEnding()) await waitForOldGuardToEnd(this.#calls, this.#options.clock, isEnding);
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
@@ -345,12 +331,11 @@ class LocalSystemd implements Systemd {
 
   #reload(): Promise<void> {
     this.#nextReload = null;
-    const reloading = this.#reloadAndRecord().finally(() => {
+    this.#reloading = this.#reloadAndRecord().finally(() => {
       this.#reloading = null;
       this.#list.invalidate();
     });
-    this.#reloading = reloading;
-    return reloading;
+    return this.#reloading;
   }
 
   async #reloadAndRecord(): Promise<void> {
@@ -364,7 +349,7 @@ class LocalSystemd implements Systemd {
       const loadPath = asArray(await this.#calls.managerProperty('UnitPath')).map(asString);
       const foreign = hostUnitDirectories(loadPath, this.#units.files.directory);
       if (foreign.length === loadPath.length) {
-        this.#log.error(
+        this.#options.log.error(
           { directory: this.#units.files.directory, loadPath },
           'unit files are written to a directory that is not on the load path of systemd',
         );

@@ -1,13 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { parseRecord, withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { plainOutputEnvironment } from './journalctl.ts';
 
-export interface OomKillOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+export interface OomKillOptions extends ManagerContext {
   readonly clock: Clock;
   /** Terminates journalctl, which would otherwise keep the process from exiting. */
   readonly signal: AbortSignal;
@@ -44,9 +42,8 @@ export class OomKillCounter {
   /** Returns the counts, which are stale if journalctl is slow. Null if they are not known. */
   async read(): Promise<ReadonlyMap<string, number> | null> {
     const { clock, signal, root = '' } = this.#options;
-    const kills = Number(
-      /^oom_kill (\d+)$/m.exec(readFileSync(`${root}/proc/vmstat`, 'utf8'))?.[1],
-    );
+    const vmstat = readFileSync(`${root}/proc/vmstat`, 'utf8');
+    const kills = Number(/^oom_kill (\d+)$/m.exec(vmstat)?.[1]);
     if (kills === 0) this.#isKnown = true;
     if (kills !== this.#kernel.kills) {
       this.#kernel = { kills, seenAt: clock.monotonic(), isCounted: kills === 0 };

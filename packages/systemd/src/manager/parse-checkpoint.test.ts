@@ -1,5 +1,5 @@
 import { checkpoint } from '../contract/checkpoint-store.contract.ts';
-import { parseCheckpoint } from './parse-checkpoint.ts';
+import { parseCheckpoint } from './checkpoint-store.ts';
 
 test('the revisions of credentials outlive musterd, so that the next one restarts nothing', () => {
   const revisions = { credentialRevision: 8, providedRevision: 9 };

@@ -58,16 +58,11 @@ export class UnitListCache {
   async get(fetch: () => Promise<readonly LoadedUnit[]>): Promise<readonly LoadedUnit[]> {
     const now = this.#clock.monotonic();
     const exportsChanged = this.#exportsChanged();
-    const cached = this.#cached;
-    if (cached !== null && now < cached.until && exportsChanged === cached.exportsChanged) {
-      return cached.units;
-    }
+    const cached = this.#cached?.exportsChanged === exportsChanged ? this.#cached : null;
+    if (cached !== null && now < cached.until) return cached.units;
     const invalidations = this.#invalidations;
     const fetched = await fetch();
-    const isSameAsCached =
-      cached !== null &&
-      exportsChanged === cached.exportsChanged &&
-      areEqual(cached.units, fetched);
+    const isSameAsCached = cached !== null && areEqual(cached.units, fetched);
     const units = isSameAsCached ? cached.units : fetched;
     const isSettled =
       exportsChanged !== null &&

@@ -1,6 +1,5 @@
 import type { LoadedUnit, InvocationTimes, UnitDetails, UnitInvocation } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
-import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
@@ -9,7 +8,7 @@ import { readUnitRun, serviceInterface, unitInterface } from '../dbus/unit-run.t
 import type { SystemdOptions } from './systemd-options.ts';
 import { readExportedInvocationId } from './unit-list.ts';
 
-interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock' | 'log'> {
+interface ReaderOptions extends Pick<SystemdOptions, 'clock' | 'log'> {
   readonly calls: ManagerCalls;
   /** Where systemd keeps a link for each active unit. */
   readonly exportDirectory: string;
@@ -27,20 +26,17 @@ export class UnitReader {
   }
 
   runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
-    const isActive = new Set(
-      units.flatMap(({ name, activeState }) => (activeState === 'active' ? [name] : [])),
-    );
-    return this.#forEach(
-      units.map(({ name }) => name),
-      async (name) => {
-        const invocationId = isActive.has(name)
-          ? readExportedInvocationId(this.#options.exportDirectory, name)
-          : null;
-        if (invocationId === null) return this.#run(name);
-        const result = busInterfaceWithResult(name) === null ? null : 'success';
-        return { result, exit: null, invocationId };
-      },
-    );
+    const active = units.filter(({ activeState }) => activeState === 'active');
+    const isActive = new Set(active.map(({ name }) => name));
+    const names = units.map(({ name }) => name);
+    return this.#forEach(names, async (name) => {
+      const invocationId = isActive.has(name)
+        ? readExportedInvocationId(this.#options.exportDirectory, name)
+        : null;
+      if (invocationId === null) return this.#run(name);
+      const result = busInterfaceWithResult(name) === null ? null : 'success';
+      return { result, exit: null, invocationId };
+    });
   }
 
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
@@ -66,10 +62,6 @@ export class UnitReader {
       ]);
       return { restarts: Number(restarts), mainStartedAt, activeAt, activeUntil };
     });
-  }
-
-  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
-    return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
   /** Returns 0 if the service has no main process. */
@@ -112,17 +104,16 @@ export class UnitReader {
     read: (name: string) => Promise<T>,
   ): Promise<ReadonlyMap<string, T>> {
     const found = new Map<string, T>();
-    await Promise.all(
-      names.map(async (name) => {
-        try {
-          found.set(name, await read(name));
-        } catch (error) {
-          if (!(error instanceof SystemdRefusedError)) throw error;
-          if (!isNoSuchUnit(error))
-            this.#options.log.debug({ unit: name, err: error }, 'unit not read');
-        }
-      }),
-    );
+    const readOne = async (name: string): Promise<void> => {
+      try {
+        found.set(name, await read(name));
+      } catch (error) {
+        if (!(error instanceof SystemdRefusedError)) throw error;
+        if (!isNoSuchUnit(error))
+          this.#options.log.debug({ unit: name, err: error }, 'unit not read');
+      }
+    };
+    await Promise.all(names.map(readOne));
     return found;
   }
 }

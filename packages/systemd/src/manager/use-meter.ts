@@ -1,14 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { messageOf, usageSampleCacheMs, SystemdUnavailableError } from '@muster/core';
 import type { CgroupCounters, UsageSample } from '@muster/core';
-import {
-  hasMemoryController,
-  managerCgroup,
-  readCgroupCounters,
-  unitCgroups,
-} from './cgroup-counters.ts';
 import { OomKillCounter } from './oom-kills.ts';
 import type { OomKillOptions } from './oom-kills.ts';
+import type { ManagerKind } from '../files/locations.ts';
+import { unlessMissing } from '../programs/system-errors.ts';
 
 const unitsInOneTurn = 50;
 
@@ -56,4 +54,59 @@ export class UsageMeter {
     }
     return { at, units };
   }
+}
+
+/* Reads the files of cgroup v2. They are in memory, so the reads are synchronous. */
+
+/** Returns a manager's cgroup. On a hybrid system it is in `unified`, and counts only CPU time. */
+function managerCgroup(mount: string, manager: ManagerKind): string {
+  const top = existsSync(join(mount, 'cgroup.controllers')) ? mount : join(mount, 'unified');
+  if (manager === 'system') return top;
+  const uid = process.getuid?.() ?? 0;
+  return join(top, `user.slice/user-${uid}.slice/user@${uid}.service`);
+}
+
+function hasMemoryController(cgroup: string): boolean {
+  return /\bmemory\b/.test(readIn(cgroup, 'cgroup.controllers') ?? '');
+}
+
+/** Yields the name and cgroup of each unit but slices. It skips cgroups that a unit has made. */
+function* unitCgroups(parent: string): Generator<[string, string]> {
+  for (const entry of unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV') ??
+    []) {
+    if (!entry.isDirectory()) continue;
+    const path = join(parent, entry.name);
+    if (entry.name.endsWith('.slice')) yield* unitCgroups(path);
+    // systemd puts `_` before a name that could be one of the kernel's, such as `memory.service`.
+    else yield [entry.name.replace(/^_/, ''), path];
+  }
+}
+
+/** Reads a cgroup's CPU, memory, task and I/O counters. All are null without a cgroup. */
+function readCgroupCounters(cgroup: string | undefined): Omit<CgroupCounters, 'unit' | 'oomKills'> {
+  const read = (file: string): string | null =>
+    cgroup === undefined ? null : readIn(cgroup, file);
+  const numberIn = (file: string, pattern = /^(\d+)$/m): number | null => {
+    const digits = pattern.exec(read(file) ?? '')?.[1];
+    return digits === undefined ? null : Number(digits);
+  };
+  const devices = read('io.stat');
+  const sumOf = (pattern: RegExp): number | null =>
+    devices === null
+      ? null
+      : [...devices.matchAll(pattern)].reduce((sum, [, n]) => sum + Number(n), 0);
+  const microseconds = numberIn('cpu.stat', /^usage_usec (\d+)$/m);
+  return {
+    cpuSeconds: microseconds === null ? null : microseconds / 1e6,
+    memoryBytes: numberIn('memory.current'),
+    memoryMaxBytes: numberIn('memory.max'),
+    tasks: numberIn('pids.current'),
+    readBytes: sumOf(/ rbytes=(\d+)/g),
+    writtenBytes: sumOf(/ wbytes=(\d+)/g),
+  };
+}
+
+/** A disabled controller has no files, and a cgroup that is removed during a read gives ENODEV. */
+function readIn(cgroup: string, file: string): string | null {
+  return unlessMissing(() => readFileSync(join(cgroup, file), 'utf8'), 'ENODEV');
 }

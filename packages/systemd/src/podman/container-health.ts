@@ -44,9 +44,8 @@ export class ContainerHealth {
     const command = ['podman', ...args, 'ps', '--format', format];
     const { status, stdout, errorText } = await runProgram(command, options);
     if (status !== 0) throw new PodmanError(`podman ps failed: ${errorText.trim().slice(0, 200)}`);
-    return new Map(
-      stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', parseHealthStatus(line)]),
-    );
+    const lines = stdout.split('\n');
+    return new Map(lines.map((line) => [line.split(' ')[0] ?? '', parseHealthStatus(line)]));
   }
 }
 

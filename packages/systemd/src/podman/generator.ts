@@ -91,9 +91,6 @@ export async function generateService(
 }
 
 function readServices(directory: string): Map<string, string> {
-  return new Map(
-    readdirSync(directory, { withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map(({ name }) => [name, readFileSync(join(directory, name), 'utf8')]),
-  );
+  const files = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile());
+  return new Map(files.map(({ name }) => [name, readFileSync(join(directory, name), 'utf8')]));
 }

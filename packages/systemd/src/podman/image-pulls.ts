@@ -4,13 +4,11 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { linkSignals } from '@muster/core';
 import type { NeededImage } from '@muster/core';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { PodmanError } from './podman-error.ts';
 
-interface PullOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+interface PullOptions extends ManagerContext {
   /** The directory for the files that capture each pull's error output. */
   readonly directory: string;
   /** Aborts the waiting for pulls. The pulls themselves continue. */
@@ -88,9 +86,8 @@ export class ImagePuller {
     const said = await readFile(log, 'utf8').catch(() => '');
     await rm(log, { force: true });
     if (ran.status === 0) return;
-    throw new PodmanError(
-      `cannot pull ${image.source}: ${pullFailureReason(said || ran.errorText)}`,
-    );
+    const reason = pullFailureReason(said || ran.errorText);
+    throw new PodmanError(`cannot pull ${image.source}: ${reason}`);
   }
 }
 

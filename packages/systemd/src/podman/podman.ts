@@ -1,18 +1,17 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { quadletGeneratorPaths, Mutex, neededImages, parseUnitFile } from '@muster/core';
+import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
 import type { ContainerRuntime, NeededImage, QuadletSource } from '@muster/core';
+import { treeImageRepository } from '@muster/core/files';
 import { machineSpecifiers } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { generateService } from './generator.ts';
-import { ImagePuller } from './image-pulls.ts';
+import { ImagePuller, pullFailureReason } from './image-pulls.ts';
 import { PodmanError } from './podman-error.ts';
-import { BundledImageLoader } from './stored-images.ts';
+import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
 
-interface PodmanOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+interface PodmanOptions extends ManagerContext {
   /** musterd's runtime directory. */
   readonly directory: string;
   /** Where to look for podman's generator. The default is systemd's generator directories. */
@@ -36,11 +35,8 @@ export class Podman implements ContainerRuntime {
     setMaxListeners(Infinity, signal);
     this.#options = options;
     this.#stored = new BundledImageLoader({ env: options.env, timeoutMs: Infinity, signal });
-    this.#pulls = new ImagePuller({
-      ...options,
-      directory: join(options.directory, 'pulls'),
-      signal,
-    });
+    const directory = join(options.directory, 'pulls');
+    this.#pulls = new ImagePuller({ ...options, directory, signal });
   }
 
   generate(source: QuadletSource): Promise<string> {
@@ -100,4 +96,44 @@ export class Podman implements ContainerRuntime {
     this.#questions.set(key, answer);
     return answer;
   }
+}
+
+type Stored = NonNullable<QuadletSource['storedImage']>;
+
+/** Loads images from units' trees into podman, and removes those whose tree has been deleted. */
+class BundledImageLoader {
+  readonly #options: ProgramOptions;
+  /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
+  readonly #turns = new Mutex();
+
+  constructor(options: ProgramOptions) {
+    this.#options = options;
+  }
+
+  /** Loads an image unless podman has it, then removes obsolete ones. @throws {PodmanError} */
+  load({ source, name, isKept }: Stored, globalArgs: readonly string[]): Promise<void> {
+    const image = (...args: string[]): Promise<ProgramResult> =>
+      runProgram(['podman', ...globalArgs, 'image', ...args], this.#options);
+    return this.#turns.run(async () => {
+      if ((await image('exists', '--', name)).status === 0) return;
+      const pulled = await image('pull', '--quiet', '--', source);
+      const id = pulled.stdout.trim().split('\n').at(-1) ?? '';
+      const ran = pulled.status === 0 ? await image('tag', '--', id, name) : pulled;
+      if (ran.status !== 0)
+        throw new PodmanError(`cannot load ${source}: ${pullFailureReason(ran.errorText)}`);
+      // If a removal fails, as for an image that a container uses, the next load tries again.
+      const listed = await image('list', '--format={{.Repository}}:{{.Tag}}');
+      for (const each of listed.stdout.split('\n')) {
+        const digest = treeOf(each);
+        if (digest !== undefined && !(await isKept(digest))) await image('rm', '--', each);
+      }
+    });
+  }
+}
+
+/** Returns the digest of the tree that an image came from, by its tag or by its source path. */
+function treeOf(name: string): string | undefined {
+  const tagged = new RegExp(`^${treeImageRepository}:([0-9a-f]{64})`);
+  return (tagged.exec(name) ??
+    /^localhost\/.*files\/trees\/([0-9a-f]{64})\/tree\b/.exec(name))?.[1];
 }

@@ -1,20 +1,25 @@
-import { backoffMs, messageOf, ExecRefusedError, SystemdRefusedError } from '@muster/core';
-import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
+import {
+  backoffMs,
+  ExecRefusedError,
+  formatUnitFailure,
+  messageOf,
+  SystemdRefusedError,
+} from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult, UnitInvocation } from '@muster/core';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { followRunJournal } from './run-journal.ts';
 import { saveRunState } from './run-notes.ts';
 import type { RunStopReason, SavedRunState } from './run-notes.ts';
-import { deriveRunResult } from './run-result.ts';
 import { helperUnitName, withRunSupervision } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
 import {
   inputHolderScopeName,
   keepInputSocketOpen,
+  openTerminal,
   removeRunSockets,
   RunStreams,
 } from './run-streams.ts';
-import { openTerminal } from './run-terminal.ts';
-import type { Terminal } from './run-terminal.ts';
+import type { Terminal } from './run-streams.ts';
 import type { RunDependencies } from './run-units.ts';
 
 interface Start {
@@ -272,4 +277,46 @@ export class LocalRun {
       this.#parts.log.warn({ err }, 'cannot save the state of a run for the next musterd');
     }
   }
+}
+
+/**
+ * Derives the result of a `musterctl run` from what systemd knows.
+ * @param end - null if systemd knows of no start
+ * @param seen - whether no start can have been missed (`isWatched`), the program was executed
+ * (`isExecuted`), and the service is no longer active (`isDown`)
+ */
+function deriveRunResult(
+  { service, kind, stopped: ordered }: SavedRunState,
+  end: UnitInvocation | null,
+  seen: Readonly<Record<'isWatched' | 'isExecuted' | 'isDown', boolean>>,
+): ExecResult {
+  const notStarted = (why: string): ExecResult => ({
+    type: 'not-started',
+    reason: `${service} did not start (${why}): see journalctl -u ${service} on its machine`,
+  });
+  if (end === null && !seen.isWatched)
+    return { type: 'unknown', reason: `systemd no longer knows how ${service} has ended` };
+  if (end === null || end.result === 'exec-condition')
+    return notStarted(ordered ? 'it was stopped' : 'a condition, dependency or start limit');
+  const { exit } = end;
+  const result = end.result ?? 'success';
+  const status = exit?.status ?? 0;
+  // Any exit status counts as a start, since a command's own 217 looks like systemd's failure.
+  if (exit === null && !seen.isExecuted)
+    return notStarted(formatUnitFailure(service, result, exit));
+  if (exit === null && kind !== 'job')
+    return { type: 'unknown', reason: `systemd has no exit status of ${service}` };
+  const stopped = ordered ?? (result === 'timeout' && kind !== 'job' ? 'timeout' : undefined);
+  const why = stopped === undefined ? {} : { stopped };
+  if (exit !== null && exit.code !== 'exited') return { type: 'exited', exit, ...why };
+  // The service stays active after a real success, so it was stopped. Many exit with 0 on SIGTERM.
+  const seemsSuccessful = result === 'success' || status === 0;
+  if (kind !== 'job' && seen.isDown && stopped === undefined && seemsSuccessful) {
+    const reason = `systemd has stopped ${service}, perhaps before it was done`;
+    return { type: 'unknown', reason };
+  }
+  // A unit can declare another status a success, and a job can fail after its main process.
+  const shown = result === 'success' && stopped === undefined ? 0 : status;
+  const hasFailed = kind === 'job' && result !== 'success' && status === 0;
+  return { type: 'exited', exit: { code: 'exited', status: hasFailed ? 1 : shown }, ...why };
 }

@@ -46,13 +46,8 @@ const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
 /** Returns an error message if the request is invalid on any machine, otherwise null. */
-export function validateRunRequest({
-  id,
-  unit,
-  work,
-  terminal,
-  nohup,
-}: ExecRequest): string | null {
+export function validateRunRequest(request: ExecRequest): string | null {
+  const { id, unit, work, terminal, nohup } = request;
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
     return `${JSON.stringify(unit)} is not the name of a unit or an instance`;
@@ -116,10 +111,8 @@ async function derive(
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
 ): Promise<RunServices> {
   const file = parseUnitFile(text);
-  const [user, slice] = await Promise.all([
-    units.ofService(unit, 'User'),
-    units.ofService(unit, 'Slice'),
-  ]);
+  const read = (property: string): Promise<string> => units.ofService(unit, property);
+  const [user, slice] = await Promise.all([read('User'), read('Slice')]);
   const original = { unit, file, user, slice };
   const type = quadletTypeIn(file);
   if (type === null) {

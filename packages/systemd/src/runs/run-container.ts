@@ -85,15 +85,11 @@ export function splitContainerServices(
         section === 'Service' && !/^(?:Exec(?:St|Reload).*|Type|SuccessExitStatus)$/.test(name),
     ),
   ];
-  const service = (commands: readonly string[], ...lines: string[]): UnitFile => ({
-    options: [
-      ...shared,
-      ...parseOptionLines('Service', [
-        ...commands.map((command) => `ExecStart=${command}`),
-        ...lines,
-      ]),
-    ].map((option) => ({ ...option, value: expandNameSpecifiers(copy, option.value) })),
-  });
+  const service = (commands: readonly string[], ...lines: string[]): UnitFile => {
+    const starts = commands.map((command) => `ExecStart=${command}`);
+    const options = [...shared, ...parseOptionLines('Service', [...starts, ...lines])];
+    return { options: options.map((o) => ({ ...o, value: expandNameSpecifiers(copy, o.value) })) };
+  };
   const commandsOf = (name: string): string[] => optionValues(generated, 'Service', name);
   const oneshot = (name: string): UnitFile =>
     service(commandsOf(name), 'Type=oneshot', 'TimeoutStartSec=60s');

@@ -21,12 +21,8 @@ export async function* followRunJournal(
   const format = ['--output=json', '--output-fields=MESSAGE,UNIT,USER_UNIT', '--all', '--no-tail'];
   let from = `--since=@${(since / 1000).toFixed(3)}`;
   for (const follows of [true, false]) {
-    if (!follows)
-      await runProgram(['journalctl', '--sync'], {
-        env,
-        timeoutMs: commandTimeoutMs,
-        signal: detached,
-      });
+    const options = { env, timeoutMs: commandTimeoutMs, signal: detached };
+    if (!follows) await runProgram(['journalctl', '--sync'], options);
     if (detached.aborted) return;
     const args = [match, from, ...format, ...(follows ? ['--follow'] : [])];
     const { stdout, ended: exited, kill } = startJournalctl(args, env, detached);

@@ -16,10 +16,8 @@ export interface RunServices {
 export const runStopTimeoutMs = 10_000;
 
 export function runServiceName(unit: string, id: string): string {
-  return derivedServiceName(
-    unit,
-    `${runUnitPrefix}${parseUnitName(unit).prefix.slice(0, 64)}-${id}`,
-  );
+  const prefix = parseUnitName(unit).prefix.slice(0, 64);
+  return derivedServiceName(unit, `${runUnitPrefix}${prefix}-${id}`);
 }
 
 /** Returns the name of a helper unit of a run's service. It has the same instance. */
@@ -54,10 +52,8 @@ export function deriveRunService(original: OriginalService, { work }: ExecReques
     ...(has(/^(?:Load|Set|Import)Credential/) ? ['BindReadOnlyPaths=-%d:/run/credentials/%n'] : []),
     ...(has(/^NoExecPaths$/) ? ['ExecPaths=-/usr/bin/env'] : []),
   ];
-  return deriveService(original, [
-    ...mountDependenciesOf(file),
-    ...parseOptionLines('Service', lines),
-  ]);
+  const added = [...mountDependenciesOf(file), ...parseOptionLines('Service', lines)];
+  return deriveService(original, added);
 }
 
 /** Builds the command line. `env` searches PATH, but a unit with its own root may lack `env`. */
@@ -81,11 +77,10 @@ export function mountDependenciesOf({ options }: UnitFile): UnitOption[] {
 
 /** Binds a run to the lease. The epoch file is optional, since it is removed with the original. */
 export function leaseBindingOptions(unit: string, directory: string): UnitOption[] {
+  const epochFile = escapeSpecifiers(epochFilePath(directory, unit));
   return [
     ...parseOptionLines('Unit', [`BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`]),
-    ...parseOptionLines('Service', [
-      `EnvironmentFile=-${escapeSpecifiers(epochFilePath(directory, unit))}`,
-    ]),
+    ...parseOptionLines('Service', [`EnvironmentFile=-${epochFile}`]),
   ];
 }
 

@@ -4,7 +4,6 @@ import { backoffMs, serializeUnitFile } from '@muster/core';
 import type { UnitFile, UnitInvocation } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { ReconnectingBus } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls } from '../dbus/manager-calls.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
@@ -25,7 +24,7 @@ export class RunUnitManager {
   readonly #closed = new AbortController();
   /** The units kept loaded with RefUnit, once for each run. They are renewed after a reconnect. */
   readonly #held: string[] = [];
-  #link: { readonly bus: ReconnectingBus; readonly calls: ManagerCalls } | null = null;
+  #connection: ManagerCalls | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -85,9 +84,8 @@ export class RunUnitManager {
   }
 
   async phase(name: string): Promise<Phase> {
-    const [row] = new UnitListDecoder().decode(
-      await this.#calls().call('ListUnitsByNames', 'as', [[name]]),
-    );
+    const answer = await this.#calls().call('ListUnitsByNames', 'as', [[name]]);
+    const [row] = new UnitListDecoder().decode(answer);
     // systemd lists no row for a name that it does not accept.
     if (row === undefined) return 'down';
     const { activeState, subState, job } = row.unit;
@@ -124,22 +122,21 @@ export class RunUnitManager {
 
   async close(): Promise<void> {
     this.#closed.abort();
-    await this.#link?.bus.close();
+    await this.#connection?.close();
   }
 
   #calls(): ManagerCalls {
     this.closed.throwIfAborted();
-    if (this.#link !== null) return this.#link.calls;
+    if (this.#connection !== null) return this.#connection;
     const { manager, env, clock, log } = this.#options;
-    const bus = new ReconnectingBus({
+    const calls: ManagerCalls = new ManagerCalls({
       address: defaultBusAddress(manager, env),
       clock,
       log,
       onConnected: () =>
         void Promise.allSettled(this.#held.map((name) => calls.call('RefUnit', 's', [name]))),
     });
-    const calls: ManagerCalls = new ManagerCalls(bus);
-    this.#link = { bus, calls };
+    this.#connection = calls;
     return calls;
   }
 }
