@@ -31,6 +31,7 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm run check
+      - run: scripts/size
       # The main path boots machines, which needs root. Without it, tests would be left out, and fail the run.
       - name: Run npm test
         run: sudo env "PATH=$PATH" CI=true npm test

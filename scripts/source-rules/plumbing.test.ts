@@ -12,6 +12,8 @@ test('musterd uses linkSignals, not AbortSignal.any', () => {
 test('musterd starts programs with runProgram and startProgram', () => {
   expect(filesWith(/^import (?!type)[^;]*'node:child_process'/m, musterd)).toEqual([
     'systemd/programs/run-program.ts',
+    // It needs the file descriptors of a pseudo terminal.
+    'systemd/runs/run-terminal.ts',
   ]);
 });
 

@@ -35,7 +35,7 @@ const otherTexts: Exceptions = {
   'registry/members/etcd-users.ts': [6, "etcd's errors"],
   'registry/store/store.ts': [1, "etcd's errors"],
   'systemd/files/unit-files.ts': [1, 'the first line of a unit file, which is a stored format'],
-  'systemd/manager/journal.ts': [3, "journalctl's errors"],
+  'systemd/manager/journal.ts': [4, "journalctl's errors"],
   'systemd/podman/adapt-service.ts': [1, 'a command that Quadlet has generated'],
   'systemd/podman/image-pulls.ts': [3, "podman's errors"],
   'systemd/dbus/bus-errors.ts': [1, "systemd's errors"],
