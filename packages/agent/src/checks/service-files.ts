@@ -11,7 +11,7 @@ export interface ServiceHealthCheck extends Pick<ProbeRequest, 'route'> {
   readonly key: string;
 }
 
-/** The `key` of a container that has `HealthCmd=` and no `HealthCheck=`. */
+/** The `key` of a container that has `HealthCmd=` and no `Check=`. */
 export const advisoryCheckKey = 'advisory';
 
 const healthCommand: HealthCheck = {

@@ -12,7 +12,7 @@ import { isForDeployers, isMutatingRequest } from '../http/permission.ts';
 import type { Permission } from '../http/permission.ts';
 
 /** One method of one route. */
-interface Operation extends Permission {
+export interface Operation extends Permission {
   readonly summary: string;
   readonly query?: TObject;
   readonly headers?: TObject;

@@ -6,7 +6,7 @@ import type { UnitFacts } from './unit-facts.ts';
 type Records = Pick<ClusterSnapshot, 'runs' | 'files' | 'projectRevisions'>;
 
 /**
- * Returns the `Run.content` for a job's file. A confined job that has run with another sandbox
+ * Returns the `JobRun.content` for a job's file. A confined job that has run with another sandbox
  * keeps the content of that run, so that a change of its project's limits does not rerun it.
  */
 export function jobRunContentHash(records: Records, unit: string, facts: UnitFacts): string | null {

@@ -6,7 +6,7 @@ import { GlobIndex } from '../collections/glob-index.ts';
 import type { Model } from '../model/model.ts';
 import type { HostScore } from '../selection/score.ts';
 
-/** An `AvoidUnits=` or `SpreadPreference=` preference that several units have in common. */
+/** An `AvoidUnits=` or `Spread=` preference that several units have in common. */
 interface PreferenceTerm {
   readonly field: 'avoidedUnits' | 'spread';
   /** The metadata key whose value defines "nearby". Null means on the same machine. */

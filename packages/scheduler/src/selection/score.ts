@@ -34,7 +34,7 @@ export interface HostScore {
   /** The number of units there that match `AvoidUnits=`. */
   readonly avoidedUnits: number;
   /**
-   * The number of units of its group on machines with the same value of the `SpreadPreference=` key. Infinity
+   * The number of units of its group on machines with the same value of the `Spread=` key. Infinity
    * if the machine does not have the key.
    */
   readonly spread: number;
@@ -252,7 +252,7 @@ function unmet({ prefer, avoid }: Preferences, { metadata }: Host): number {
   return count;
 }
 
-/** Scores hosts for `SpreadPreference=`. Null if the unit has no group to be spread with. */
+/** Scores hosts for `Spread=`. Null if the unit has no group to be spread with. */
 function spreadScorer(
   { name }: UnitSpec,
   spread: SpreadPreference,
